@@ -8,6 +8,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/format/filepatch"
+	"github.com/conclave-dev/conclave/internal/format/layered"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
@@ -26,8 +27,13 @@ func checkIndexes(env *command.Env, w command.Conn, namespace, key string, index
 	}
 	base, isUnknown := readBase(env, w, namespace, key)
 	if base != nil {
-		names, isRead := filepatch.NamesOf(fileOf(base))
-		if at := slices.IndexFunc(indexed, names.IsList); at >= 0 {
+		names, isRead := filepatch.NamesOf(fileOf(base.Entry))
+		at := slices.IndexFunc(indexed, names.IsList)
+		switch {
+		case at >= 0 && base.isPair:
+			env.WarnOnce(fmt.Sprintf("the field %q is a list in %q; unless your framework merges lists by index, as .NET does, send the list with all its items",
+				indexed[at], base.Key))
+		case at >= 0:
 			return fmt.Errorf("the field %q is a list in %q, which an overlay replaces whole; send the list with all its items",
 				indexed[at], base.Key)
 		}
@@ -41,10 +47,10 @@ func checkIndexes(env *command.Env, w command.Conn, namespace, key string, index
 }
 
 // warnOfLookalikes warns of the added names that the file or its base spells differently. base may be nil.
-func warnOfLookalikes(env *command.Env, base *client.Entry, names filepatch.Names, patch []byte) {
+func warnOfLookalikes(env *command.Env, base *patchBase, names filepatch.Names, patch []byte) {
 	var baseNames filepatch.Names
 	if base != nil {
-		baseNames, _ = filepatch.NamesOf(fileOf(base)) // A base that can't be read has no names to compare.
+		baseNames, _ = filepatch.NamesOf(fileOf(base.Entry)) // A base that can't be read has no names to compare.
 	}
 	found := filepatch.Lookalikes(names.Added(patch), names, baseNames)
 	for _, lookalike := range found[:min(len(found), namedFieldsMax)] {
@@ -58,12 +64,12 @@ func warnOfLookalikes(env *command.Env, base *client.Entry, names filepatch.Name
 
 // warnOfNesting warns of a field that the patched overlay nests differently from its base, such as db: {pool: 9}
 // over db.pool: 8.
-func warnOfNesting(env *command.Env, base *client.Entry, patched document.Part, patch []byte) {
-	if base == nil {
+func warnOfNesting(env *command.Env, base *patchBase, patched document.Part, patch []byte) {
+	if base == nil || base.isPair { // Spring Boot, which merges a pair itself, reads both forms as one property.
 		return
 	}
 	names, _ := filepatch.NamesOf(patched) // A file that can't be read has no names to compare.
-	baseNames, _ := filepatch.NamesOf(fileOf(base))
+	baseNames, _ := filepatch.NamesOf(fileOf(base.Entry))
 	found := filepatch.NestedDifferently(patch, names, baseNames)
 	for _, field := range found[:min(len(found), namedFieldsMax)] {
 		env.Warnf("the field %q is nested as %q in %q, so both stay, and readers may get the base's value; nest it alike in both files",
@@ -76,13 +82,13 @@ func warnOfNesting(env *command.Env, base *client.Entry, patched document.Part, 
 
 // warnOfRemovals warns of the nulls in a patch that take no field away from readers: the base of an overlay still
 // has the field, or the file never had it.
-func warnOfRemovals(env *command.Env, base, entry *client.Entry, patch []byte) {
+func warnOfRemovals(env *command.Env, base *patchBase, entry *client.Entry, patch []byte) {
 	removed, absent := filepatch.Removals(fileOf(entry), patch)
 	if len(removed)+len(absent) == 0 {
 		return
 	}
 	if base != nil {
-		if inherited, _ := filepatch.Removals(fileOf(base), patch); len(inherited) > 0 {
+		if inherited, _ := filepatch.Removals(fileOf(base.Entry), patch); len(inherited) > 0 {
 			env.Warnf("null removes a field only from %q, so readers get the base's value of %s from %q",
 				entry.Key, listFields(inherited), base.Key)
 			return
@@ -94,27 +100,63 @@ func warnOfRemovals(env *command.Env, base, entry *client.Entry, patch []byte) {
 	}
 }
 
+// patchBase is the file that a patched overlay overrides.
+type patchBase struct {
+	*client.Entry
+	// isPair is set if the overlay is named for its layer, so that a framework merges the two files by its own rules.
+	isPair bool
+}
+
 // readBase returns the base of an overlay, such as app/base/db.yaml for app/prod/db.yaml. It returns nil if there is
 // none that the caller may read. isUnknown is then set if there may still be one.
-func readBase(env *command.Env, w command.Conn, namespace, key string) (_ *client.Entry, isUnknown bool) {
-	names := strings.Split(key, "/")
-	folders := names[:len(names)-1]
-	if slices.Contains(folders, "base") {
+func readBase(env *command.Env, w command.Conn, namespace, key string) (_ *patchBase, isUnknown bool) {
+	if !strings.Contains(key, "/") { // An overlay is in a folder.
 		return nil, false
 	}
-	for i := range slices.Backward(folders) {
-		base := strings.Join(slices.Concat(names[:i], []string{"base"}, names[i+1:]), "/")
-		if !env.MayProbe(w.Ctx, w.Client, access.Need{Right: access.Read, Namespace: namespace, Name: base}) {
-			isUnknown = true
-			continue
-		}
-		entry, err := w.Get(w.Ctx, namespace, base, client.ReadOptions{})
-		if err == nil {
-			return entry, false
-		}
-		isUnknown = isUnknown || !errors.Is(err, client.ErrNotFound)
+	mayRead := func(name string, isFolder bool) bool {
+		need := access.Need{Right: access.Read, Namespace: namespace, Name: name, Prefix: isFolder}
+		return env.MayProbe(w.Ctx, w.Client, need)
 	}
-	return nil, isUnknown
+	entries := map[string]*client.Entry{}
+	exists := func(key string) bool {
+		if !mayRead(key, false) {
+			isUnknown = true
+			return false
+		}
+		entry, err := w.Get(w.Ctx, namespace, key, client.ReadOptions{})
+		entries[key] = entry
+		isUnknown = isUnknown || (err != nil && !errors.Is(err, client.ErrNotFound))
+		return err == nil
+	}
+	list := func(folder string) (keys []string) {
+		if !mayRead(folder, true) {
+			return nil
+		}
+		page, err := w.List(w.Ctx, namespace, client.ListOptions{Prefix: folder, Limit: layered.MaxBaseKeys})
+		if err != nil || page.Next != "" {
+			return nil
+		}
+		for _, entry := range page.Entries {
+			keys = append(keys, entry.Key)
+		}
+		return keys
+	}
+	// Ask for the channels of the widest folder that the caller may read. Without any, only base/ counts as a base.
+	var stacks []layered.Stack
+	for end := range len(key) {
+		if folder := key[:end]; folder == layered.FolderOf(folder) && mayRead(folder, true) {
+			channels, _ := w.Channels(w.Ctx, namespace, client.ChannelOptions{Prefix: folder})
+			for _, channel := range channels {
+				stacks = append(stacks, layered.Stack{Layers: channel.Policy.Layers})
+			}
+			break
+		}
+	}
+	baseKey, isPair := layered.FindBase(key, stacks, exists, list)
+	if baseKey == "" {
+		return nil, isUnknown
+	}
+	return &patchBase{Entry: entries[baseKey], isPair: isPair}, false
 }
 
 // listFields quotes the first names, and counts the others.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // This file marks the new values that another environment, such as staging, has tried and taken back. It compares
@@ -88,15 +89,23 @@ func (p *preview) addReversalMarks(
 // repeatedFields returns the fields of a file that this rollout sets to the values of another channel's reversed
 // release, unless that channel's stable release has those values too.
 func (p *preview) repeatedFields(name string, theirStable, reversed *snapshot) []string {
-	differing := func(from, to *snapshot) fieldList {
-		return p.differingFields(from.sources(name, from.layers), to.sources(name, to.layers))
+	byName := func(s *snapshot) []document.Part { return s.sources(name, s.layers) }
+	// Each environment has another name for the overlay of a pair, so the pair is found by the name of its base.
+	baseName := p.candidate.files.PairOf(name).Names[0]
+	byPair := func(s *snapshot) []document.Part { return s.files.WithOverlays(s.layers, baseName) }
+
+	repeatedIn := func(sourcesOf func(*snapshot) []document.Part) []string {
+		takenBack := p.comparer.DifferingFields(sourcesOf(theirStable), sourcesOf(reversed))
+		if len(takenBack) == 0 {
+			return nil
+		}
+		otherValueHere := p.comparer.DifferingFields(sourcesOf(reversed), sourcesOf(p.candidate))
+		changedHere := p.comparer.DifferingFields(byName(p.stable), byName(p.candidate))
+		return slices.DeleteFunc(changedHere, func(field string) bool {
+			return !takenBack.Overlaps(field) || otherValueHere.Overlaps(field)
+		})
 	}
-	takenBack := differing(theirStable, reversed)
-	if len(takenBack) == 0 {
-		return nil
-	}
-	otherValueHere := differing(reversed, p.candidate)
-	return slices.DeleteFunc(differing(p.stable, p.candidate), func(field string) bool {
-		return !takenBack.overlaps(field) || otherValueHere.overlaps(field)
-	})
+	fields := slices.Concat(repeatedIn(byName), repeatedIn(byPair))
+	slices.Sort(fields)
+	return slices.Compact(fields)
 }

@@ -10,6 +10,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	"github.com/conclave-dev/conclave/internal/format/filepatch"
+	"github.com/conclave-dev/conclave/internal/format/layered"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -57,6 +58,10 @@ func (r *reconciler) cachedOverriddenFields(
 // findOverriddenFields names the fields that have changed in the shared layers since a release, and have another
 // value for the readers of the other channel.
 func (r *reconciler) findOverriddenFields(ctx context.Context, release string) (names []string, _ error) {
+	pairs, err := r.otherPairs(ctx)
+	if isOutage(err) {
+		return nil, err
+	}
 	examined := 0
 	for change, err := range r.changesSince(ctx, release, r.observed.After.Shared) {
 		if isNotComparable(err) || examined == maxExaminedKeys || len(names) >= maxOverriddenFields {
@@ -66,7 +71,7 @@ func (r *reconciler) findOverriddenFields(ctx context.Context, release string) (
 			return nil, err
 		}
 		examined++
-		found, err := r.overriddenIn(ctx, change, release)
+		found, err := r.overriddenIn(ctx, change, release, pairs)
 		if isOutage(err) {
 			return nil, err
 		}
@@ -76,29 +81,64 @@ func (r *reconciler) findOverriddenFields(ctx context.Context, release string) (
 	return names[:min(len(names), maxOverriddenFields)], nil
 }
 
+// inOther selects the keys that the other channel's readers get, or would get from its next rollout.
+func (r *reconciler) inOther() store.ReadOptions {
+	if after := &r.observed.After; after.MatchesStable {
+		return store.ReadOptions{Release: after.Channel.Stable}
+	}
+	return store.ReadOptions{Revision: r.observed.Keys.Revision}
+}
+
+// otherPairs returns the files of the other channel that have an overlay which is named for its layer. It returns none
+// if a layer has more than layered.MaxBaseKeys keys.
+func (r *reconciler) otherPairs(ctx context.Context) ([]layered.Pair, error) {
+	layers := r.observed.After.Channel.Policy.Layers
+	var keys []string
+	for _, layer := range layers {
+		list := store.ListOptions{ReadOptions: r.inOther(), Prefix: layer, Limit: layered.MaxBaseKeys}
+		page, err := r.store.List(ctx, r.store.Namespace, list)
+		if err != nil || page.Next != "" {
+			return nil, err
+		}
+		for _, entry := range page.Entries {
+			keys = append(keys, entry.Key)
+		}
+	}
+	slices.Sort(keys)
+	return layered.Pairs(layers, keys), nil
+}
+
 func isOutage(err error) bool { return configsync.Explain(err).Reason == v1.ReasonStoreUnavailable }
 
 // overriddenIn names the overridden fields of one changed key, each as "KEY POINTER". It names only the key if that
 // has no fields, or is sensitive.
-func (r *reconciler) overriddenIn(ctx context.Context, change *store.Difference, release string) ([]string, error) {
+func (r *reconciler) overriddenIn(
+	ctx context.Context, change *store.Difference, release string, pairs []layered.Pair,
+) ([]string, error) {
 	s := r.store
 	var sensitive store.Sensitive
 	ctx = store.WithSensitive(ctx, &sensitive)
 	layer, overlays := r.otherLayersOf(change.Key)
 	file := strings.TrimPrefix(change.Key, layer)
 	current := store.ReadOptions{Revision: r.observed.Keys.Revision}
-	inOther := current
-	if after := &r.observed.After; after.MatchesStable {
-		inOther = store.ReadOptions{Release: after.Channel.Stable}
+	withOverlays := store.RenderOptions{ReadOptions: r.inOther(), Prefix: layer, Overlays: store.Overlay(overlays...)}
+	names := []string{file}
+	if at := slices.IndexFunc(pairs, func(pair layered.Pair) bool { return pair.Names[0] == file }); at >= 0 {
+		names = pairs[at].Names
+		withOverlays.Profile = pairs[at].Profile
 	}
-	override, err := r.lastEntry(ctx, overlays, file, inOther)
+	withOverlays.Keys = store.Keys(names...)
+	override, err := r.lastEntry(ctx, overlays, names, r.inOther())
 	if override == nil {
 		return nil, err
 	}
 
-	before, beforeErr := renderJSON(ctx, s, layer, nil, file, store.ReadOptions{Release: release})
-	now, nowErr := renderJSON(ctx, s, layer, nil, file, current)
-	merged, mergedErr := renderJSON(ctx, s, layer, overlays, file, inOther)
+	alone := func(at store.ReadOptions) store.RenderOptions {
+		return store.RenderOptions{ReadOptions: at, Prefix: layer, Keys: store.Keys(file), Profile: withOverlays.Profile}
+	}
+	before, beforeErr := renderJSON(ctx, s, alone(store.ReadOptions{Release: release}))
+	now, nowErr := renderJSON(ctx, s, alone(current))
+	merged, mergedErr := renderJSON(ctx, s, withOverlays)
 	for _, err := range []error{beforeErr, nowErr, mergedErr} {
 		switch {
 		case err == nil:
@@ -115,16 +155,16 @@ func (r *reconciler) overriddenIn(ctx context.Context, change *store.Difference,
 	if errors.Join(changedErr, otherErr) != nil {
 		return []string{change.Key}, nil
 	}
-	var names []string
+	var fields []string
 	for _, pointer := range changed {
 		if _, isOverridden := slices.BinarySearch(otherValueThere, pointer); isOverridden {
-			names = append(names, strings.TrimSpace(change.Key+" "+truncatePointer(pointer)))
+			fields = append(fields, strings.TrimSpace(change.Key+" "+truncatePointer(pointer)))
 		}
 	}
-	if len(names) > 0 && sensitive.Any() {
+	if len(fields) > 0 && sensitive.Any() {
 		return []string{change.Key}, nil
 	}
-	return names, nil
+	return fields, nil
 }
 
 // otherLayersOf returns the other channel's layer that has a shared key, and its own layers that are merged over it.
@@ -140,30 +180,25 @@ func (r *reconciler) otherLayersOf(key string) (layer string, overlays []string)
 	return layer, overlays
 }
 
-// lastEntry returns a file's entry in the last of the layers that has one, or nil.
+// lastEntry returns the last entry that a render of some names merges from the layers, or nil.
 func (r *reconciler) lastEntry(
-	ctx context.Context, layers []string, file string, at store.ReadOptions,
+	ctx context.Context, layers, names []string, at store.ReadOptions,
 ) (*store.Entry, error) {
 	for _, layer := range slices.Backward(layers) {
-		entry, err := r.store.Get(ctx, r.store.Namespace, layer+file, at)
-		if !errors.Is(err, store.CodeNotFound) {
-			return entry, err
+		for _, name := range slices.Backward(names) {
+			entry, err := r.store.Get(ctx, r.store.Namespace, layer+name, at)
+			if !errors.Is(err, store.CodeNotFound) {
+				return entry, err
+			}
 		}
 	}
 	return nil, nil
 }
 
 // renderJSON returns a merged file as JSON, or nil if the file is missing.
-func renderJSON(
-	ctx context.Context, s *configsync.Store, layer string, overlays []string, file string, at store.ReadOptions,
-) ([]byte, error) {
-	document, err := s.Render(ctx, s.Namespace, store.RenderOptions{
-		ReadOptions: at,
-		Prefix:      layer,
-		Overlays:    store.Overlay(overlays...),
-		Keys:        store.Keys(file),
-		Format:      store.FormatJSON,
-	})
+func renderJSON(ctx context.Context, s *configsync.Store, options store.RenderOptions) ([]byte, error) {
+	options.Format = store.FormatJSON
+	document, err := s.Render(ctx, s.Namespace, options)
 	if errors.Is(err, store.CodeNotFound) {
 		return nil, nil
 	}

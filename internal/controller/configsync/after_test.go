@@ -236,17 +236,20 @@ func TestAfterInChainOfThree(t *testing.T) {
 func TestAfterReportsOverriddenFields(t *testing.T) {
 	tier.Long(t)
 	const overlays = `staging/app.yaml: "db: {pool: 4, tls: null, retries: 5}", staging/app.properties: "log.level=debug",
+		staging/web.staging.yaml: "port: 1", staging/web.stagings.yaml: "host: x",
 		staging/motd: staging, staging/secret/db.json: '{"name": 1}', prod/p: one, `
 	e := sharedKube(t).newEnvironments(t, overlays+`base/app.yaml: "db: {pool: 8, host: a, tls: {version: 2}, retries: 1}",
-		base/app.properties: "log.level=info", base/motd: hello, base/secret/db.json: '{"name": 2}'`)
+		base/app.properties: "log.level=info", base/motd: hello, base/secret/db.json: '{"name": 2}',
+		base/web.yaml: "{port: 2, host: a}"`)
 	_, err := e.store.PutAccess(t.Context(), e.pay, &access.Document{Sensitive: []string{"app/base/secret/"}},
 		store.AccessOptions{})
 	must(t, err)
 	// Staging runs the new host, and has had the new number of retries all along.
 	set := e.push(overlays + `base/app.yaml: "db: {pool: 9, host: b, tls: {version: 3}, retries: 5}",
-		base/app.properties: "log.level=warn", base/motd: bye, base/secret/db.json: '{"name": 3}'`)
+		base/app.properties: "log.level=warn", base/motd: bye, base/secret/db.json: '{"name": 3}',
+		base/web.yaml: "{port: 3, host: b}"`)
 	const want = "[app/base/app.properties /log/level app/base/app.yaml /db/pool app/base/app.yaml /db/tls/version " +
-		"app/base/motd app/base/secret/db.json]"
+		"app/base/motd app/base/secret/db.json app/base/web.yaml /port]"
 	fields := func() string { return e.field(e.prod, "status.overriddenFields") }
 	eventually(t, want, fields)
 	e.await(e.prod, "AwaitingChannel", "Channel staging overrides", "/db/pool")

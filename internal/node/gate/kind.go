@@ -5,25 +5,21 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
-	"slices"
-	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/layered"
 	"github.com/conclave-dev/conclave/internal/format/valuekind"
+	"github.com/conclave-dev/conclave/internal/node/rendercache"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// This file warns of a whole key that changes its kind, such as the string "false" over the boolean true. The command
-// line compares the fields within files.
+// This file warns of a whole key that changes its kind, such as the string "false" over the boolean true. Package
+// layered compares the fields within files.
 
-const (
-	// maxDecodedYAMLBytes is the size up to which kindOf parses YAML. A write's warnings hold no parser slot, so
-	// they must be cheap.
-	maxDecodedYAMLBytes = 256
-	// maxLayerDepth is how many of a key's folders may be a layer next to a base/.
-	maxLayerDepth = 8
-)
+// maxDecodedYAMLBytes is the size up to which kindOf parses YAML. A write's warnings hold no parser slot, so they must
+// be cheap.
+const maxDecodedYAMLBytes = 256
 
 var (
 	// yamlObjectStart and yamlListStart match the first line with content.
@@ -131,33 +127,22 @@ func overlayKindMistake(value document.Part, kind valuekind.Kind, base document.
 	return fmt.Sprintf("is %s, but overrides %s in %+.100q; check that its readers expect that", kind, baseKind, base.Key)
 }
 
-// base returns the value that the key overrides: its namesake in an earlier layer of a channel, or else in a folder
-// base/ next to one of its own folders.
+// base returns the value that the key overrides.
 func (w writtenValue) base() (base document.Part, found bool) {
+	var stacks []layered.Stack
 	for _, channel := range w.view.Channels(w.namespace) {
-		layers := channel.Policy.Layers
-		own := slices.IndexFunc(layers, func(layer string) bool { return strings.HasPrefix(w.Key, layer) })
-		for _, earlier := range slices.Backward(layers[:max(own, 0)]) {
-			base, found = w.lookUp(earlier + strings.TrimPrefix(w.Key, layers[own]))
-			if found {
-				return base, true
-			}
-		}
+		stacks = append(stacks, layered.Stack{Layers: channel.Policy.Layers})
 	}
-	parent, rest := "", w.Key
-	for range maxLayerDepth {
-		folder, name, isFolder := strings.Cut(rest, "/")
-		if !isFolder || folder == "base" {
-			break
-		}
-		base, found = w.lookUp(parent + "base/" + name)
-		if found {
-			return base, true
-		}
-		parent += folder + "/"
-		rest = name
+	exists := func(key string) bool {
+		_, exists := w.lookUp(key)
+		return exists
 	}
-	return document.Part{}, false
+	list := func(folder string) []string {
+		keys, _ := rendercache.KeysOf(w.view, w.namespace, []string{folder}, w.view.Revision, layered.MaxBaseKeys)
+		return keys
+	}
+	key, _ := layered.FindBase(w.Key, stacks, exists, list)
+	return w.lookUp(key) // No value has the key "".
 }
 
 func partOf(entry *config.Entry) document.Part {

@@ -122,6 +122,7 @@ func TestLayeredReleaseRefusesOtherKeys(t *testing.T) {
 			getOf("/v1/keys/pay?prefix=" + prefix + "&release=" + release),
 			getOf("/v1/keys/pay?search=v&prefix=" + prefix + "&release=" + release),
 			getOf("/v1/render/pay?prefix=" + prefix + "&release=" + release),
+			getOf("/v1/pairs/pay?prefix=" + prefix + "&release=" + release),
 			getOf("/v1/diff/pay?prefix=" + prefix + "&from-release=" + release),
 			jsonPost("/v1/rollback/pay", rollback),
 			jsonPost("/v1/rollback/pay?dry-run=1", rollback),

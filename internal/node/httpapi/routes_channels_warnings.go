@@ -2,14 +2,11 @@ package httpapi
 
 import (
 	"fmt"
-	"path"
 	"slices"
 
+	"github.com/conclave-dev/conclave/internal/format/layered"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
-
-// sharedLayerNames are the usual names of a base. The console knows the same ones.
-var sharedLayerNames = []string{"base", "common", "default", "defaults", "global", "shared"}
 
 // layerWarnings describes the layers that would give a channel's readers the values of the base: a layer without
 // live keys, such as prod/ beside the folder production/, and a base that overrides an environment. The store accepts
@@ -25,7 +22,7 @@ func layerWarnings(view *config.View, namespace string, channel *config.Channel)
 			warnings = append(warnings, fmt.Sprintf("layer %+.100q has no keys; %s", layer, remedy))
 		}
 	}
-	isEnvironment := func(layer string) bool { return !slices.Contains(sharedLayerNames, path.Base(layer)) }
+	isEnvironment := func(layer string) bool { return !layered.LooksLikeBase(layer) }
 	at := slices.IndexFunc(layers, isEnvironment)
 	if at >= 0 && !isEnvironment(layers[len(layers)-1]) {
 		warnings = append(warnings, fmt.Sprintf("layer %+.100q is last, so it overrides %+.100q; name the base first, and the environment's own layer last",

@@ -33,6 +33,7 @@ func usesOfRelease(name string) []request {
 		getOf("/v1/releases/pay/" + name), getOf("/v1/kv/pay/a?release=" + name), oneKey("?release=" + name),
 		getOf("/v1/keys/pay?release=" + name), getOf("/v1/render/pay?release=" + name),
 		getOf("/v1/diff/pay?from-release=" + name), getOf("/v1/diff/pay?from=0&to-release=" + name),
+		getOf("/v1/pairs/pay?release=" + name),
 		jsonPost("/v1/rollback/pay", `{"toRelease":"`+name+`"}`),
 		jsonPost("/v1/rollback/pay?dry-run=1", `{"toRelease":"`+name+`"}`),
 	}

@@ -25,6 +25,7 @@ func validRequests() []request {
 		jsonPost("/v1/rollback/pay", `{"to":0}`),
 		jsonPost("/v1/batch", `{"items":[{"namespace":"pay","key":"a"}]}`),
 		{method: "GET", target: "/v1/render/pay"},
+		getOf("/v1/pairs/pay"),
 		getOf("/v1/readers/pay"),
 		getOf("/v1/releases/pay"),
 		getOf("/v1/releases/pay/v1"),

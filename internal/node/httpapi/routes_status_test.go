@@ -294,7 +294,7 @@ func TestEveryStatusIsAnsweredAsDocumented(t *testing.T) {
 	tier.CI(t)
 	for _, one := range slices.Concat(successes(), clientErrorCases(), failures(), timeouts(), schemaCases(),
 		releaseCases(), channelCases(), allChannelsCases(), settingsCases(), purgeCases(), changeCases(),
-		faultsEverywhere(), readMismatches(), accessCases(), accessErrorCases(t)) {
+		pairsCases(), faultsEverywhere(), readMismatches(), accessCases(), accessErrorCases(t)) {
 		one.run(t)
 		if one.method == http.MethodGet {
 			one.method, one.name = http.MethodHead, "HEAD: "+one.name

@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/overlayname"
+	"github.com/conclave-dev/conclave/internal/format/layered"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // A layer needn't have every file: prod/ may override app.yaml, and inherit log.yaml. But a misspelled layer or file
@@ -58,14 +59,32 @@ func (doc *Document) omittedFileWarning(view *config.View, layer string, files [
 			break
 		}
 		name := strings.TrimPrefix(entry.Key, asFolder(layer))
-		baseNames := overlayname.BaseNames(layer, name)
-		overrides := func(file string) bool {
-			isBareSibling := overlayname.IsBare(layer, name) && overlayname.AreSiblings(name, file)
-			return isBareSibling || slices.Contains(baseNames, overlayname.Relax(file))
-		}
+		overrides := func(file string) bool { return layered.MayOverride(layer, name, file) }
 		if slices.ContainsFunc(files, overrides) && !slices.Contains(files, name) && !doc.isInOtherLayer(view, layer, name) {
 			return fmt.Sprintf("overlay %+.100q has the file %+.100q, which this render omits; add it as another key, or deliver all files",
 				layer, name)
+		}
+	}
+	return ""
+}
+
+// omittedBaseWarning names the base of a pair whose overlay is among the requested files, unless the base is too. It
+// returns "" if there is none. Like servesOtherFiles, it ignores the live keys.
+func (doc *Document) omittedBaseWarning(view *config.View, layers []document.Layer, files []string) string {
+	if doc.key.Release == 0 {
+		return ""
+	}
+	keys, _ := KeysOf(view, doc.key.Namespace, doc.key.Folders()[:1], doc.Revision, maxOtherFiles)
+	for _, overlay := range layers[1:] {
+		for _, source := range overlay.Parts {
+			keys = append(keys, source.Key)
+		}
+	}
+	slices.Sort(keys)
+	for _, pair := range layered.Pairs(doc.key.Folders(), keys) {
+		if !slices.Contains(files, pair.Names[0]) {
+			return fmt.Sprintf("prefix %+.100q has the file %+.100q, which %+.100q overrides and this render omits; add it as the first key, or deliver all files",
+				doc.prefixes[0], pair.Names[0], pair.Names[1])
 		}
 	}
 	return ""

@@ -107,3 +107,47 @@ func TestRenderFailureNamesKeyAndField(t *testing.T) {
 		})
 	}
 }
+
+func TestCompareHoldsPairOfTreeToSchema(t *testing.T) {
+	store, renderer := newRenderer(t)
+	ctx := t.Context()
+	must := func(_ config.Result, err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	put := func(key, value string) {
+		must(store.Put(ctx, config.Put{Namespace: "pay", Key: key, MediaType: "application/json", Value: []byte(value)}))
+	}
+	must(store.PutSettings(ctx, config.PutSettings{Settings: config.Settings{FeatureLevel: config.FeatureLevel}}))
+	put("base/app.json", `{"pool":1,"hosts":["a","b"]}`)
+	put("base/log.json", `{"pool":1}`)
+	for name, overlays := range map[string][2]string{
+		"good": {`{"pool":2}`, `{}`}, "text": {`{"pool":"8"}`, `{}`}, "other-text": {`{"pool":"9"}`, `{}`},
+		"short-list": {`{"hosts":["c"]}`, `{}`}, "null": {`{"pool":null}`, `{}`},
+		"bad-namesake": {`{"pool":"8"}`, `{"pool":"x"}`},
+	} {
+		put("prod/app.prod.json", overlays[0])
+		put("prod/log.json", overlays[1])
+		must(store.MakeRelease(ctx, config.MakeRelease{Namespace: "pay", Name: name}))
+	}
+	const schema = `{"required":["pool"],"properties":{"pool":{"type":"integer"},"hosts":{"minItems":2}}}`
+	must(store.AttachSchema(ctx, config.AttachSchema{Namespace: "pay", Prefix: "base/", Document: []byte(schema)}))
+	request := &readertable.Request{
+		Namespace: "pay", Layers: "base/" + rendercache.LayerSeparator + "prod/", Format: "tree",
+	}
+	for names, want := range map[[2]string]rollout.Effect{
+		{"good", "text"}:         rollout.Broken,
+		{"text", "other-text"}:   rollout.Changed,
+		{"text", "bad-namesake"}: rollout.Broken,
+		// Frameworks merge lists and nulls by their own rules.
+		{"good", "short-list"}: rollout.Changed,
+		{"good", "null"}:       rollout.Changed,
+	} {
+		var channel config.Channel
+		channel.Stable.Name, channel.Rollout.Release.Name = names[0], names[1]
+		if got, err := renderer.Compare(ctx, store.Current(), &channel, request); got != want || err != nil {
+			t.Errorf("from %s to %s: got %v, %v; want %v", names[0], names[1], got, err, want)
+		}
+	}
+}

@@ -1,4 +1,4 @@
-package overlayname
+package layered
 
 import (
 	"slices"
@@ -20,9 +20,9 @@ func TestBaseNames(t *testing.T) {
 		{"prod/", "app.preprod.json", ""},
 		{"prod/", "prod", ""},
 	} {
-		got := BaseNames(c.layer, c.name)
+		got := baseNames(c.layer, c.name)
 		if (c.want == "" && len(got) > 0) || (c.want != "" && !slices.Contains(got, c.want)) {
-			t.Errorf("BaseNames(%q, %q) = %q, want %q", c.layer, c.name, got, c.want)
+			t.Errorf("baseNames(%q, %q) = %q, want %q", c.layer, c.name, got, c.want)
 		}
 	}
 }
@@ -31,8 +31,8 @@ func TestIsBare(t *testing.T) {
 	for name, want := range map[string]bool{
 		"live.json": true, "config/Live.yml": true, "app.live.json": false, "live/app.json": false, "lively.json": false,
 	} {
-		if got := IsBare("app/live/", name); got != want {
-			t.Errorf("IsBare(app/live/, %q) = %v, want %v", name, got, want)
+		if got := isBare("app/live/", name); got != want {
+			t.Errorf("isBare(app/live/, %q) = %v, want %v", name, got, want)
 		}
 	}
 }

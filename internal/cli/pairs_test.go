@@ -1,0 +1,269 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
+)
+
+// layout names a file in the base, and the file of each environment.
+type layout struct {
+	// base is the base's key, and overlay the name of an environment's file, with ENV or Env for the environment.
+	base, overlay string
+	isPair        bool
+}
+
+var layouts = map[string]layout{
+	"Spring":                {"base/application.yaml", "application-ENV.yaml", true},
+	".NET":                  {"base/appsettings.json", "appsettings.Env.json", true},
+	"dotenv":                {"base/.env", ".env.ENV", true},
+	"bare name":             {"base/default.yml", "ENV.yml", true},
+	"Rails":                 {"base/settings.yml", "settings/ENV.yml", true},
+	"base of another name":  {"common/application.yaml", "application-ENV.yaml", true},
+	"longer word":           {"base/app.yaml", "app-ENVucts.yaml", false},
+	"no separator":          {"base/app.yaml", "ENVapp.yaml", false},
+	"name of another layer": {"base/app.yaml", "app-qa.yaml", false},
+	"name of another file":  {"base/app.yaml", "log-ENV.yaml", false},
+}
+
+// layoutFixture is a store with a layout, and the channels staging and prod.
+type layoutFixture struct {
+	*apiFixture
+	layout
+	baseLayer, baseName string
+}
+
+func newLayoutFixture(t *testing.T, l layout) *layoutFixture {
+	f := &layoutFixture{apiFixture: newAPIFixture(t), layout: l}
+	f.baseLayer, f.baseName, _ = strings.Cut(l.base, "/")
+	f.want("settings set --feature-level 9", "", 0, "")
+	f.write(l.base, "pool", 4, "retries", 3)
+	f.write(f.key("staging"), "pool", 32, "retries", 7)
+	f.write(f.key("prod"), "pool", 16)
+	f.want("import pay config", "", 0, "")
+	for _, name := range []string{"staging", "prod"} {
+		f.want(fmt.Sprintf("channel set pay %s --layer %s/ --layer %[1]s/", name, f.baseLayer), "", 0, "")
+		f.want("rollout start pay "+name, "", 0, "")
+	}
+	return f
+}
+
+func (f *layoutFixture) name(environment string) string {
+	return strings.NewReplacer("ENV", environment, "Env", strings.ToUpper(environment[:1])+environment[1:]).
+		Replace(f.overlay)
+}
+
+func (f *layoutFixture) key(environment string) string {
+	return environment + "/" + f.name(environment)
+}
+
+// write saves a key's file under config/. fields alternates names and values.
+func (f *layoutFixture) write(key string, fields ...any) {
+	object, lines := map[string]any{}, ""
+	for i := 0; i < len(fields); i += 2 {
+		object[fields[i].(string)] = fields[i+1]
+		lines += fmt.Sprintf("%s=%v\n", fields[i], fields[i+1])
+	}
+	text, err := json.Marshal(object) // JSON is also YAML.
+	f.check(err)
+	if f.isDotenv() {
+		text = []byte(lines)
+	}
+	f.check(os.MkdirAll(filepath.Dir("config/"+key), 0o700))
+	f.save("config/"+key, string(text))
+}
+
+func (f *layoutFixture) isDotenv() bool { return f.baseName == ".env" }
+
+// says runs a command, and reports whether its output has a text.
+func (f *layoutFixture) says(line, in, text string) bool {
+	got := f.want(line, in, 0, "")
+	return strings.Contains(got.out+got.err, text)
+}
+
+func (f *layoutFixture) patch(key, patch string) runResult {
+	return f.want("patch pay "+key+" - --if-match *", patch, 0, "")
+}
+
+func (f *layoutFixture) limitPool() {
+	f.want("schema set pay "+f.baseLayer+"/ -", `{"properties":{"pool":{"maximum":100}}}`, 0, "")
+}
+
+func (f *layoutFixture) get(target string) (body, warnings string) {
+	response, err := http.Get(f.server.URL + target)
+	f.check(err)
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	f.check(err)
+	return string(text), strings.Join(response.Header.Values("Conclave-Warning"), "\n")
+}
+
+// pairingPlaces has each place that pairs files, with a probe that reports whether the place treats the layout's files
+// as a pair. TestAfterReportsOverriddenFields covers the operator, and test/console/pairs.test.js the console's pages.
+var pairingPlaces = map[string]struct {
+	// needsKinds is set if the place concerns schemas, sections or kinds, which dotenv files lack.
+	needsKinds bool
+	pairs      func(*layoutFixture) bool
+}{
+	"check: schema": {true, func(f *layoutFixture) bool {
+		f.limitPool()
+		f.write(f.key("prod"), "pool", 900)
+		return f.says("check pay config", "", "breaks its schema after the merge")
+	}},
+	"check: field warnings": {true, func(f *layoutFixture) bool {
+		f.write(f.base, "size", 4, "retries", 3)
+		return f.says("check pay config", "", "has left the base")
+	}},
+	"check: moved section": {true, func(f *layoutFixture) bool {
+		cache := map[string]int{"ttl": 5}
+		f.write(f.base, "pool", 4, "cache", cache)
+		f.want("import pay config", "", 0, "")
+		f.write(f.base, "pool", 4)
+		f.write(f.key("prod"), "pool", 16, "cache", cache)
+		f.want("check pay config", "", 0, "channel staging would lose the section /cache")
+		return !f.says("check pay config", "", "channel prod would lose")
+	}},
+	"check: deleted overlay": {false, func(f *layoutFixture) bool {
+		f.check(os.Rename("config/"+f.key("prod"), "config/prod/renamed.yaml"))
+		return f.says("check pay config --prune", "", fmt.Sprintf("prod would get only the values of %q", f.base))
+	}},
+	"check: deleted base": {false, func(f *layoutFixture) bool {
+		f.check(os.Rename("config/"+f.base, "config/"+f.baseLayer+"/renamed.txt"))
+		return f.says("check pay config --prune", "", fmt.Sprintf("prod would get only the values of %q", f.key("prod")))
+	}},
+	"diff of two environments": {false, func(f *layoutFixture) bool {
+		want := `"overlays":["` + f.name("prod") + `","` + f.name("staging") + `"]`
+		const line = "diff pay --from-channel prod --to-channel staging"
+		hasOverlays := f.says(line+" -o json", "", want)
+		inherits := f.says(line, "", "- /retries: 3") || f.says(line, "", `- /retries: "3"`)
+		if hasOverlays != inherits {
+			f.t.Errorf("diff names the overlays: %v, but shows prod's inherited field: %v", hasOverlays, inherits)
+		}
+		return inherits
+	}},
+	"diff of one environment": {false, func(f *layoutFixture) bool {
+		f.patch(f.base, `{"pool":9}`)
+		line := "diff pay --from-channel prod --to-layer " + f.baseLayer + "/ --to-layer prod/"
+		f.want(line, "", 0, "+ /pool: ")
+		return f.says(line, "", "overridden if the program also reads "+f.key("prod")+": /pool\n")
+	}},
+	"preview: overridden here": {false, func(f *layoutFixture) bool {
+		f.patch(f.base, `{"pool":9,"retries":9}`)
+		f.want("rollout start pay prod --dry-run", "", 0, "+ /pool: ")
+		return f.says("rollout start pay prod --dry-run", "", "also reads "+f.key("prod")+": /pool\n")
+	}},
+	"preview: overridden in staging": {false, func(f *layoutFixture) bool {
+		f.patch(f.base, `{"retries":9}`)
+		return f.says("rollout start pay prod --dry-run", "", "overridden in channel staging, so never run there: /retries")
+	}},
+	"preview: undone in staging": {false, func(f *layoutFixture) bool {
+		f.patch(f.key("staging"), `{"pool":0}`)
+		f.want("rollout start pay staging --now", "", 0, "")
+		f.want("rollout undo pay staging", "", 0, "")
+		f.patch(f.key("prod"), `{"pool":0}`)
+		// Files of one name are marked without being a pair.
+		isNamesake := f.name("prod") == f.name("staging")
+		return f.says("rollout start pay prod --dry-run", "", "tried in channel staging") && !isNamesake
+	}},
+	"patch: null": {false, func(f *layoutFixture) bool {
+		return strings.Contains(f.patch(f.key("staging"), `{"pool":null}`).err, "readers get the base's value")
+	}},
+	"patch: lookalike": {false, func(f *layoutFixture) bool {
+		return strings.Contains(f.patch(f.key("prod"), `{"Retries":1}`).err, "only in case or separators")
+	}},
+	"patch: list index": {true, func(f *layoutFixture) bool {
+		f.patch(f.base, `{"hosts":["a","b"]}`)
+		return strings.Contains(f.patch(f.key("prod"), `{"hosts":{"1":"c"}}`).err, "merges lists by index")
+	}},
+	"patch: schema": {true, func(f *layoutFixture) bool {
+		f.limitPool()
+		return strings.Contains(f.patch(f.key("prod"), `{"pool":900}`).err, "breaks its schema")
+	}},
+	"kind of a whole key": {true, func(f *layoutFixture) bool {
+		return f.says("put pay "+f.key("prod")+" -", "[1]", "is a list, but overrides an object")
+	}},
+	"render without the overlay": {false, func(f *layoutFixture) bool {
+		return f.says("render pay --channel prod --key "+f.baseName, "", "which this render omits")
+	}},
+	"render without the base": {false, func(f *layoutFixture) bool {
+		if f.says("render pay --channel prod --key "+f.baseName+" --key "+f.name("prod"), "", "omits") {
+			f.t.Error("a render of both files warns of an omitted file")
+		}
+		return f.says("render pay --channel prod --key "+f.name("prod"), "", "overrides and this render omits")
+	}},
+	"schema of a tree": {true, func(f *layoutFixture) bool {
+		f.patch(f.key("prod"), `{"pool":900}`)
+		target := "/v1/render/pay?format=tree&overlay=prod/&prefix=" + f.baseLayer + "/"
+		before, _ := f.get(target)
+		f.limitPool()
+		after, warnings := f.get(target)
+		if after != before || !strings.Contains(after, f.load("config/"+f.base)) {
+			f.t.Errorf("GET %s = %q, want the unmerged files %q", target, after, before)
+		}
+		return strings.Contains(warnings, "breaks its schema after the merge")
+	}},
+	"the console's route": {false, func(f *layoutFixture) bool {
+		body, _ := f.get("/v1/pairs/pay?overlay=prod/&prefix=" + f.baseLayer + "/")
+		return strings.Contains(body, `"keys":["`+f.base+`","`+f.key("prod")+`"]`)
+	}},
+}
+
+func TestEveryPlacePairsTheSameFiles(t *testing.T) {
+	tier.Long(t)
+	for name, l := range layouts {
+		for place, probe := range pairingPlaces {
+			if probe.needsKinds && name == "dotenv" {
+				continue
+			}
+			t.Run(name+"/"+place, func(t *testing.T) {
+				if got := probe.pairs(newLayoutFixture(t, l)); got != l.isPair {
+					t.Errorf("%s pairs %s with %s: %v, want %v", place, l.overlay, l.base, got, l.isPair)
+				}
+			})
+		}
+	}
+}
+
+func TestPreviewOfPairKeepsEachFileUnderItsName(t *testing.T) {
+	f := newLayoutFixture(t, layouts["Spring"])
+	f.patch(f.base, `{"pool":9}`)
+	f.patch(f.key("prod"), `{"pool":20}`)
+	got := f.want("rollout start pay prod --dry-run -o json", "", 0, "").out
+	for _, want := range []string{
+		`{"key":"application-prod.yaml","change":"modified","fields":[{"field":"/pool","before":16,"after":20}]}`,
+		`{"key":"application.yaml","change":"modified","fields":[{"field":"/pool","before":4,"after":9}],"marks":[` +
+			`{"channel":"prod","kind":"paired","key":"prod/application-prod.yaml","fields":["/pool"]}`,
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("rollout start --dry-run = %s, want %s", got, want)
+		}
+	}
+	// The fields of a sensitive overlay stay hidden.
+	f.want("access set pay -", `{"sensitive":["prod/"]}`, 0, "")
+	f.want("rollout start pay prod --dry-run --admin", "", 0, "also reads prod/application-prod.yaml\n")
+}
+
+func TestDiffComparesUnmergeablePairByName(t *testing.T) {
+	f := newLayoutFixture(t, layouts["Spring"])
+	const profiles = "pool: 4\n---\nspring.config.activate.on-profile: prod\nretries: 1\n"
+	f.want("put pay "+f.base+" -", profiles, 0, "")
+	const line = "diff pay --from-layer prod/ --to-layer staging/"
+	f.want(line, "", 0, "deleted application-prod.yaml")
+	f.want(line, "", 0, "pass --profile")
+	f.want(line+" --profile prod", "", 0, "- /retries: 1")
+}
+
+func TestCheckAcceptsRenameThatKeepsThePair(t *testing.T) {
+	f := newLayoutFixture(t, layouts["Spring"])
+	f.check(os.Rename("config/"+f.key("prod"), "config/prod/application-prod.yml"))
+	if f.says("check pay config --prune --strict", "", "only the values of") {
+		t.Error("check warns that prod loses its overrides, want no such warning")
+	}
+}

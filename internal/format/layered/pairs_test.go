@@ -1,0 +1,85 @@
+package layered
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+var rewrite = flag.Bool("rewrite", false, "rewrite the console's base-names.js")
+
+func TestPairs(t *testing.T) {
+	for keys, want := range map[string]string{
+		"base/application.yml prod/application-prod.yaml": "[{[application.yml application-prod.yaml] [base/application.yml prod/application-prod.yaml] prod,eu}]",
+		"base/.env eu/.env.eu prod/.env.prod":             "[{[.env .env.prod .env.eu] [base/.env prod/.env.prod eu/.env.eu] }]",
+		"base/a.json prod/a.json prod/a.prod.json":        "[{[a.json a.prod.json] [base/a.json prod/a.json prod/a.prod.json] }]",
+		// A render merges the overlay with its namesake in the next layer.
+		"base/a.json eu/a.prod.json prod/a.prod.json": "[{[a.json a.prod.json] [base/a.json prod/a.prod.json eu/a.prod.json] }]",
+		"base/default.json prod/prod.json":            "[{[default.json prod.json] [base/default.json prod/prod.json] }]",
+
+		"base/a.json base/b.json prod/prod.json":          "[]",
+		"base/a.yaml base/a.yml prod/a-prod.yaml":         "[]",
+		"base/a.json base/a.prod.json prod/a.prod.json":   "[]",
+		"base/nginx.conf prod/nginx.prod.conf":            "[]",
+		"base/a.json prod/a.eu.json prod/a.products.json": "[]",
+	} {
+		if got := fmt.Sprint(Pairs([]string{"base/", "prod/", "eu/"}, strings.Fields(keys))); got != want {
+			t.Errorf("Pairs(%s) = %s, want %s", keys, got, want)
+		}
+	}
+}
+
+func TestFindBase(t *testing.T) {
+	keys := strings.Fields("app/base/db.yaml base/app/prod/db.yaml base/log.yaml common/a.json eu/a.json shared/db.yaml")
+	declared := []Stack{{Layers: []string{"common/", "eu/", "live/"}}}
+	exists := func(key string) bool { return slices.Contains(keys, key) }
+	for key, want := range map[string]string{
+		"app/prod/db.yaml":      "app/base/db.yaml false",
+		"app/prod/db-prod.yaml": "app/base/db.yaml true",
+		"live/a.json":           "eu/a.json false",
+		"live/a.live.json":      "common/a.json true",
+		"live/log.yaml":         " false",
+		"cart/db.yaml":          " false",
+		"app/base/log.yaml":     " false",
+		"log.yaml":              " false",
+	} {
+		list := func(folder string) []string {
+			if strings.HasSuffix(want, "false") {
+				t.Errorf("FindBase(%q) lists %q, want no listing", key, folder)
+			}
+			return slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !strings.HasPrefix(key, folder) })
+		}
+		base, isPair := FindBase(key, declared, exists, list)
+		if got := fmt.Sprintf("%s %v", base, isPair); got != want {
+			t.Errorf("FindBase(%q) = %q, want %q", key, got, want)
+		}
+	}
+}
+
+func TestFindBaseAgreesWithReleasedBaseKey(t *testing.T) {
+	for _, key := range []string{"app/prod/db", "app/prod/eu/db", "app/base/db", "app/db", "web/prod/db"} {
+		exists := func(key string) bool { return strings.HasPrefix(key, "app/base/") }
+		if got, _ := FindBase(key, nil, exists, nil); got != document.BaseKey(key, "app/base/") {
+			t.Errorf("FindBase(%q) = %q, want %q", key, got, document.BaseKey(key, "app/base/"))
+		}
+	}
+}
+
+func TestConsoleHasUsualBaseNames(t *testing.T) {
+	const file = "../../node/console/static/lib/base-names.js"
+	want := `// Code generated from layered.UsualBaseNames by "make golden". DO NOT EDIT.` + "\n" +
+		"export const BASE_NAMES = ['" + strings.Join(UsualBaseNames, "', '") + "'];\n"
+	if *rewrite {
+		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := os.ReadFile(file); string(got) != want {
+		t.Errorf("ReadFile(%s) = %q, %v; want %q, so run make golden", file, got, err, want)
+	}
+}

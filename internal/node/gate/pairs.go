@@ -1,0 +1,31 @@
+package gate
+
+import (
+	"context"
+
+	"github.com/conclave-dev/conclave/internal/format/layered"
+	"github.com/conclave-dev/conclave/internal/node/rendercache"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// MaxPairedKeys limits the keys of the layers that Pairs searches.
+const MaxPairedKeys = 20_000
+
+// Pairs returns the files of some layers that have an overlay which is named for its layer.
+func (c *Call) Pairs(
+	ctx context.Context, namespace string, layers []string, readOpts config.ReadOptions,
+) ([]layered.Pair, config.Standing, error) {
+	view, meta, err := c.View(ctx, readOpts)
+	if err != nil {
+		return nil, meta, err
+	}
+	// The search indexes all the keys, so only a few may run at once.
+	ctx, cancel := context.WithTimeout(ctx, c.gate.options.ReadTimeout)
+	defer cancel()
+	if err := c.gate.EnterParser(ctx); err != nil {
+		return nil, meta, err
+	}
+	defer c.gate.LeaveParser()
+	keys, err := rendercache.KeysOf(view, namespace, layers, meta.Revision, MaxPairedKeys)
+	return layered.Pairs(layers, keys), meta, err
+}

@@ -3,6 +3,7 @@
 import { visibleChannels } from './channels.js';
 import { get } from './http.js';
 import { ownLayer, rootOf } from './layers.js';
+import { readPairs } from './pairs.js';
 import { folderOf } from './route.js';
 /** @import {Channel} from './channels.js' */
 /** @import {ViewScope} from './releases.js' */
@@ -131,6 +132,11 @@ export async function readersGetReleasedValue({ namespace, signal }, { usages, h
     // A key sorts before all others that start with it, so one entry shows whether the release has the key.
     const { entries } = await get(`keys/${namespace}`, { prefix: otherSource, release, limit: 1 }, signal);
     if (entries[0]?.key === otherSource) return false;
+  }
+  // An overlay that is named for its layer overrides the key too.
+  for (const { layers } of usages.filter((usage) => sourcesOf(usage, key).length > 0)) {
+    const pairs = await readPairs(namespace, layers, release) ?? [];
+    if (pairs.some(({ keys }) => keys.slice(0, -1).includes(key))) return false;
   }
   return true;
 }

@@ -6,6 +6,7 @@ import { watchChanges } from '../lib/follow.js';
 import { get } from '../lib/http.js';
 import { findEnvironments, fitColumns, ownLayer, rootOf, stacksOf } from '../lib/layers.js';
 import { syntaxOf } from '../lib/outline.js';
+import { readPairs } from '../lib/pairs.js';
 import { containsPath } from '../lib/releases.js';
 import { commandsFor } from '../lib/render.js';
 import { scopes } from '../lib/rights.js';
@@ -20,6 +21,7 @@ import { bidiText, button, field } from '../ui/parts.js';
 import { documentCard, servedDocumentDiffs } from './effective-document.js';
 import { layerName, layersButton, layersLink } from './layers.js';
 /** @import {Stack} from '../lib/layers.js' */
+/** @import {Pair} from '../lib/pairs.js' */
 /** @import {RenderRequest} from '../lib/render.js' */
 /** @import {Entry} from '../lib/store.js' */
 /** @import {UsedChannel} from '../lib/usage.js' */
@@ -56,7 +58,8 @@ export function effectiveView(context) {
  * @property {Stack[]} stacks all environments in `root`
  * @property {Stack} layers this environment, which is one of `stacks`
  * @property {string[]} emptyLayers its layers without any key
- * @property {string[]} names its first keys, relative to their layers
+ * @property {string[]} names its first keys, relative to their layers, without the paired overlays
+ * @property {Pair[]} pairs its files that have an overlay with another name
  */
 
 /** @param {Context} context @returns {Promise<Environment>} */
@@ -82,15 +85,20 @@ async function readEnvironment(context) {
     return entries.map(({ key }) => key.slice(prefix.length));
   }));
   const emptyLayers = layers.filter((_, i) => namesByLayer[i].length === 0);
-  const names = [...new Set(namesByLayer.flat())].sort();
-  return { root, stacks, layers, emptyLayers, names };
+  const pairs = await readPairs(namespace, layers) ?? [];
+  const overlays = new Set(pairs.flatMap((pair) => pair.names.slice(1)));
+  const names = [...new Set(namesByLayer.flat())].filter((name) => !overlays.has(name)).sort();
+  return { root, stacks, layers, emptyLayers, names, pairs };
 }
 
 /** Draws the controls, the document and the commands. @param {Context} context @param {Environment} environment */
 function page(context, environment) {
   const { namespace, signal, actions } = context;
   const { root, stacks, layers, emptyLayers } = environment;
-  const request = chooseRequest(context, environment);
+  const chosen = chooseRequest(context, environment);
+  // The URL names only the base of a pair, so that it stays valid for another environment.
+  const pair = environment.pairs.find(({ names }) => names[0] === chosen.keys.join());
+  const request = pair ? { ...chosen, keys: pair.names, profile: chosen.profile ?? pair.profile } : chosen;
   const file = fileName(request.keys[0] ?? 'config', request.format);
   refill(actions, layersButton('effective', namespace, root, stacks.filter((stack) => ownLayer(stack))));
   queueMicrotask(restoreFocus);
@@ -111,7 +119,7 @@ function page(context, environment) {
 
   watchChanges(signal); // The workspace's watch reports only key changes.
   return [
-    controls(context, environment, request),
+    controls(context, environment, chosen),
     readsSensitiveKeys(request)
       ? h('div', { class: 'card' }, revealOnClick('the document', () => drawDocuments({ revealed: true })))
       : drawDocuments({ revealed: false }),
@@ -164,7 +172,7 @@ function readsSensitiveKeys({ namespace, layers, keys }) {
  * Draws the choices of environment, file, format and profile. Each choice navigates to a new URL.
  * @param {Context} context @param {Environment} environment @param {RenderRequest} request
  */
-function controls({ namespace, query }, { root, stacks, layers, names }, { keys, format, profile }) {
+function controls({ namespace, query }, { root, stacks, layers, names, pairs }, { keys, format, profile }) {
   /** @type {URLWith} */
   function urlWith(change) {
     const options = { of: ownLayer(layers), key: keys, format: query.get('format') ?? undefined, profile, ...change };
@@ -179,7 +187,7 @@ function controls({ namespace, query }, { root, stacks, layers, names }, { keys,
   const supportsProfiles = keys.some((key) => ['yaml', 'properties'].includes(syntaxOf(key) ?? ''));
   return h('div', { class: 'row fields recipe' },
     environments.length > 1 && switcher('Environment', environments),
-    documentField(filesAmong(names), keys, urlWith),
+    documentField(filesAmong(names), pairs, keys, urlWith),
     formats.length > 0 && switcher('Format', formats),
     supportsProfiles && profileField(profile, urlWith));
 }
@@ -203,9 +211,9 @@ function switcher(label, options) {
 
 /**
  * Draws the menu of files, unless "All keys" is the only choice.
- * @param {string[]} files @param {string[]} selected @param {URLWith} urlWith
+ * @param {string[]} files @param {Pair[]} pairs @param {string[]} selected @param {URLWith} urlWith
  */
-function documentField(files, selected, urlWith) {
+function documentField(files, pairs, selected, urlWith) {
   /** Each choice is a list of files. The empty list is "All keys". @type {string[][]} */
   const choices = [[]];
   const isListedFile = selected.length === 1 && files.includes(selected[0]);
@@ -213,8 +221,10 @@ function documentField(files, selected, urlWith) {
   for (const file of files) choices.push([file]);
   if (choices.length === 1) return undefined;
 
+  const withOverlays = (/** @type {string[]} */ choice) =>
+    pairs.find(({ names }) => names[0] === choice.join())?.names ?? choice;
   const select = h('select', { id: 'effective-file' }, choices.map((choice) =>
-    h('option', { selected: choice.join() === selected.join() }, choice.join(' + ') || 'All keys')));
+    h('option', { selected: choice.join() === selected.join() }, withOverlays(choice).join(' + ') || 'All keys')));
   select.addEventListener('change', () => {
     goTo(urlWith({ key: choices[select.selectedIndex], format: undefined }), select.id);
   });

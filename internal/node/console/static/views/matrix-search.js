@@ -17,8 +17,8 @@ export function matches(search, texts) {
  * @param {string} search @param {Row} row
  * @param {(Entry | undefined)[]} [servedEntries] other versions of the file, which readers run
  */
-export function mayHaveMatch(search, { name, entries }, servedEntries = []) {
+export function mayHaveMatch(search, { name, entries, pairs }, servedEntries = []) {
   const parts = search.replace(/[^\p{L}\p{N}]+/gu, ' ');
   const texts = [...Object.values(entries), ...servedEntries].map((entry) => entry?.text ?? '');
-  return matches(parts, [name, ...texts]);
+  return matches(parts, [name, ...pairs.flatMap(({ names }) => names), ...texts]);
 }

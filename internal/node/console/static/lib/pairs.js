@@ -1,0 +1,45 @@
+// Asks the node which overlays are named for their layer, and which file each overrides. For example,
+// prod/application-prod.yaml forms a pair with base/application.yaml. The program's framework merges the two.
+import { get } from './http.js';
+import { containsPath } from './releases.js';
+import { parametersOf } from './render.js';
+/** @import {Stack} from './layers.js' */
+/** @import {Served} from './served.js' */
+
+/**
+ * A file with its paired overlays. A render of `names` under `profile` merges `keys`. The base's name comes first.
+ * @typedef {{names: string[], keys: string[], profile?: string}} Pair
+ */
+/** A pair, and the environment that has it. @typedef {Pair & {stack: Stack}} StackPair */
+
+/**
+ * Returns the pairs of an environment, or undefined if they are unknown: the member predates the route (404), the
+ * release doesn't hold the layers (400 or 404), or the layers have too many keys (413).
+ * @param {string} namespace @param {Stack} layers @param {string} [release]
+ * @returns {Promise<Pair[] | undefined>}
+ */
+export async function readPairs(namespace, layers, release) {
+  if (layers.length < 2) return [];
+  const query = new URLSearchParams(parametersOf({ namespace, layers, keys: [], release }));
+  return get(`pairs/${namespace}?${query}`)
+    .then(({ pairs }) => pairs, (error) => ([400, 404, 413].includes(error.status) ? undefined : Promise.reject(error)));
+}
+
+/**
+ * Returns the stored pairs of some environments. Those of the served releases follow, because readers may still run an
+ * overlay that was deleted. `areKnown` is false if a stored pair may be missing.
+ * @param {string} namespace @param {Stack[]} stacks @param {Served[]} releases
+ */
+export async function readAllPairs(namespace, stacks, releases) {
+  /** @param {Stack} stack @param {string} [release] */
+  const read = async (stack, release) =>
+    (await readPairs(namespace, stack, release))?.map((pair) => ({ ...pair, stack }));
+  const differing = releases.filter(({ entries }) => entries.size > 0);
+  const lists = await Promise.all([
+    ...stacks.map((stack) => read(stack)),
+    ...differing.flatMap(({ channel, release }) => stacks
+      .filter((stack) => stack.every((layer) => containsPath(channel.policy, layer)))
+      .map((stack) => read(stack, release))),
+  ]);
+  return { pairs: lists.flatMap((list) => list ?? []), areKnown: lists.slice(0, stacks.length).every(Boolean) };
+}

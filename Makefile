@@ -97,7 +97,7 @@ generate: ## regenerate the CRDs, chart files and reference pages
 # are no golden files: they hold what a release or another program did, so rewriting them would hide a regression.
 golden: generate ## also rewrite the tests' golden files and transcripts; review the diff
 	go test -vet=off -count=1 ./pkg/raft -run '^(TestScenes|TestCatalogue|TestParkingStories|TestStorageStories)$$' -rewrite
-	go test -vet=off -count=1 ./internal/node/tour -rewrite
+	go test -vet=off -count=1 ./internal/node/tour ./internal/format/layered -rewrite
 	go test -vet=off -count=1 ./internal/controller/resources -run '^TestObjectsMatchGoldenFiles$$' -rewrite
 	go test -vet=off -count=1 ./internal/cli -run '^(TestHelp|TestStories)$$' -rewrite
 	go test -vet=off -count=1 ./internal/node -run '^TestAPIPageExamples$$' -rewrite

@@ -73,7 +73,8 @@ var controlPlane = Rules{
 	},
 	"internal/controller/configchannel": {
 		May: slices.Concat(configControllerRule.May,
-			[]string{"./internal/controller/configchannel/decision", "./internal/format/filepatch"}),
+			[]string{"./internal/controller/configchannel/decision", "./internal/format/filepatch"},
+			[]string{"./internal/format/layered"}),
 		Never: configControllerRule.Never,
 	},
 	"internal/controller": {

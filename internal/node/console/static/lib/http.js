@@ -17,7 +17,7 @@ import { learnSensitive } from './sensitive.js';
 
 const TIMEOUT_MS = 30_000;
 /** The routes that read stored data, and so take `consistency`. */
-const STORE_READS = /^(access|activity|batch|channels|diff|history|keys|kv|namespaces|releases|render|revision-at|revisions|schemas|settings|usage)(\/|$)/;
+const STORE_READS = /^(access|activity|batch|channels|diff|history|keys|kv|namespaces|pairs|releases|render|revision-at|revisions|schemas|settings|usage)(\/|$)/;
 
 /**
  * The state of the connection. `stale` means that the latest read used the member's local data, unconfirmed by a

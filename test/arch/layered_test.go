@@ -1,0 +1,68 @@
+package arch
+
+import (
+	"go/ast"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A second rule for the base, or for pairs, would soon make two commands disagree about the same files.
+func TestOnlyLayeredKnowsTheBase(t *testing.T) {
+	// document.BaseKey is released, and package layered imports its package. A test of layered compares the two.
+	const releasedRule = "pkg/config/document/schema_renders.go"
+	// The store's dry run is released too, and check predicts what an old node's dry run merges.
+	releasedCallers := []string{"pkg/config/schema.go", "internal/cli/schemacheck/validate_node.go"}
+	baseLiteral := regexp.MustCompile("^[\"`]/?base/?[\"`]$")
+
+	tree := load(t)
+	for _, f := range tree.Files {
+		isProduct := strings.HasPrefix(f.Path, "internal/") || strings.HasPrefix(f.Path, "pkg/")
+		if !isProduct || f.Test() || f.Dir == "internal/format/layered" || f.Path == releasedRule {
+			continue
+		}
+		for node := range ast.Preorder(f.syntax) {
+			switch n := node.(type) {
+			case *ast.BasicLit:
+				if baseLiteral.MatchString(n.Value) {
+					t.Errorf("%s: %s names the base; ask package layered", tree.position(n), n.Value)
+				}
+			case *ast.SelectorExpr:
+				if n.Sel.Name == "BaseKey" && !slices.Contains(releasedCallers, f.Path) {
+					t.Errorf("%s: BaseKey knows no channels and no pairs; call layered.FindBase", tree.position(n))
+				}
+			}
+		}
+	}
+}
+
+// The console takes the names of a base from the generated base-names.js, and the pairs from the node.
+func TestConsoleHasNoRuleForLayers(t *testing.T) {
+	comment := regexp.MustCompile(`(?m)^\s*(//|/?\*).*$`)
+	baseName := regexp.MustCompile(`['"]/?base/['"]|\bbase\||\|base\b|['"]common['"]`)
+	// A row's key in a layer may have another name than the row; see keyIn and sourceKeys.
+	keyByName := regexp.MustCompile(`\+ (line\.)?row\.name`)
+
+	static := os.DirFS(path.Join(load(t).Root, "internal/node/console/static"))
+	scripts, err := fs.Glob(static, "*/*.js")
+	if err != nil || len(scripts) == 0 {
+		t.Fatalf("Glob = %q, %v; want the console's scripts", scripts, err)
+	}
+	for _, name := range scripts {
+		source, err := fs.ReadFile(static, name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		code := comment.ReplaceAll(source, nil)
+		if found := baseName.Find(code); found != nil && name != "lib/base-names.js" {
+			t.Errorf("%s: %s names a base; use BASE_NAMES", name, found)
+		}
+		if found := keyByName.Find(code); found != nil && name != "lib/layers.js" {
+			t.Errorf("%s: %q assumes that all layers have the same name for a file; use keyIn", name, found)
+		}
+	}
+}

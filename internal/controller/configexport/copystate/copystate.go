@@ -122,6 +122,8 @@ func (f *Facts) needsFirstSeed() bool {
 		return false
 	case f.StoreIsDown:
 		return f.HasWorkloadOwner // Any other copy may come from a backup, and so be better than the original.
+	case f.HasWorkloadOwner && f.hasUnknownContent():
+		return true // It may be a candidate that a rename abandoned, and a rollback must not return to that.
 	}
 	// A copy outlives its export, and may be months old at the next installation. The channel may release the
 	// original's keys just before this reconcile or just after it, and both orders must seed the copy.
@@ -185,6 +187,11 @@ func (f *Facts) IgnoresCandidate(digest string) bool {
 // the recorded digest. If none has it, the next release or deploy fills the copy.
 func (f *Facts) IsDamaged() bool {
 	return Of(f.Export) != Absent && f.Copy != f.Export.Status.Digest
+}
+
+// hasUnknownContent reports whether the copy is known to differ from both the original and the stable release.
+func (f *Facts) hasUnknownContent() bool {
+	return f.Original != "" && f.Stable != "" && f.Copy != f.Original && f.Copy != f.Stable
 }
 
 func (f *Facts) hasNewTemplate() bool {

@@ -38,7 +38,7 @@ type StoreChange struct {
 	HistoryAgeMillis uint64 `json:"historyAgeMillis,omitempty"`
 	HistoryRevisions uint64 `json:"historyRevisions,omitempty"`
 	FeatureLevel     uint64 `json:"featureLevel,omitempty"`
-	// HistoryVersions is 1 to 10, or NoHistoryVersions. It needs HistoryVersionsLevel.
+	// HistoryVersions is 1 to 10, or NoHistoryVersions. It needs feature.RetentionLevel.
 	HistoryVersions int64 `json:"historyVersions,omitempty"`
 	// AccessMode sets minimumMode in the store's access document: open, report or enforced. It needs its own
 	// revision, so it can't be combined with other fields.
@@ -52,8 +52,6 @@ const (
 	// NoHistoryVersions is the StoreChange.HistoryVersions that keeps no write of a key beyond pruning. It equals
 	// config.NoHistoryVersions.
 	NoHistoryVersions = -1
-	// HistoryVersionsLevel is the feature level that adds the setting. It equals config.RetentionLevel.
-	HistoryVersionsLevel = 9
 )
 
 // ChangeStore applies the whole change or none of it, through any member, and

@@ -10,7 +10,7 @@ import (
 )
 
 func TestHistoryVersionsSurviveOtherChanges(t *testing.T) {
-	if admin.NoHistoryVersions != config.NoHistoryVersions || admin.HistoryVersionsLevel != config.RetentionLevel {
+	if admin.NoHistoryVersions != config.NoHistoryVersions {
 		t.Fatal("the constants of package admin differ from those of package config")
 	}
 	c := newMixedCluster(t)

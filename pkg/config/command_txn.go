@@ -3,6 +3,7 @@ package config
 import (
 	"slices"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
@@ -68,7 +69,7 @@ type OperationResult = model.OperationResult
 // Encode checks the transaction and returns it as a command. It returns an
 // InvalidError or ErrTooLarge when it can never succeed. The command is valid at
 // every feature level, so MaxTxnOperations applies.
-func (t *Txn) Encode() ([]byte, error) { return t.EncodeAt(model.FirstFeatureLevel) }
+func (t *Txn) Encode() ([]byte, error) { return t.EncodeAt(feature.FirstLevel) }
 
 // command checks the transaction against the limits of a feature level, and returns it encoded, with its
 // idempotency metadata kept separate.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -123,7 +124,7 @@ func (h *Handler) putSettings(w http.ResponseWriter, r *http.Request, to target)
 	// Treat a level that the store has passed as 0, which keeps the current level. An error would break the scripts
 	// and saved settings of an earlier release on each new cluster, because that starts at the highest level.
 	wantedLevel := body.FeatureLevel
-	if wantedLevel == 1 || wantedLevel < h.gate.FeatureLevel() {
+	if wantedLevel == feature.FirstLevel || wantedLevel < h.gate.FeatureLevel() {
 		body.FeatureLevel = 0
 	}
 	settings, err := body.settings()

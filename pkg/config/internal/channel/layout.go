@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
@@ -168,7 +169,7 @@ func unpackFlags(bits uint64, flags ...*bool) {
 
 // appendFleet appends the fields of FleetLevel. Without any, the encoding is the same as at ChannelLevel.
 func appendFleet(out []byte, c *Channel) []byte {
-	if RequiredLevel(c) < model.FleetLevel {
+	if RequiredLevel(c) < feature.FleetLevel {
 		return out
 	}
 	f := &c.Fleet
@@ -242,15 +243,15 @@ func RequiredLevel(c *Channel) uint64 {
 	isAwaited := func(d RolloutDocument) bool { return d.Awaited }
 	switch {
 	case c == nil:
-		return model.ChannelLevel
+		return feature.ChannelLevel
 	case len(c.Policy.Layers) > 0:
-		return model.LayersLevel
+		return feature.LayersLevel
 	case c.Attempt != Attempt{}, slices.ContainsFunc(c.Fleet.Documents, isAwaited):
-		return model.RetryLevel
+		return feature.RetryLevel
 	case c.Held != "", c.StableThrough != 0, !c.Fleet.Equal(&Fleet{}):
-		return model.FleetLevel
+		return feature.FleetLevel
 	}
-	return model.ChannelLevel
+	return feature.ChannelLevel
 }
 
 func (a *Attempt) flags() []*bool {
@@ -259,7 +260,7 @@ func (a *Attempt) flags() []*bool {
 
 // appendAttempt appends the fields of RetryLevel. Without any, the encoding is the same as at a lower level.
 func appendAttempt(out []byte, c *Channel) []byte {
-	if RequiredLevel(c) < model.RetryLevel {
+	if RequiredLevel(c) < feature.RetryLevel {
 		return out
 	}
 	a := &c.Attempt

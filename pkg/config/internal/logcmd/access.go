@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
@@ -108,7 +109,7 @@ func DecodeAccess(data []byte, level uint64) (*StoredAccess, error) {
 	d.Revocations = readList(in, accessRevokedBytes, func() access.Revocation {
 		return access.Revocation{Who: in.text(), IssuedBefore: in.time(), PodUID: in.text()}
 	})
-	if len(in.Rest) > 0 && level >= model.SensitiveLevel {
+	if len(in.Rest) > 0 && level >= feature.SensitiveLevel {
 		d.Sensitive = readList(in, accessNameBytes, in.text)
 		if len(d.Sensitive) == 0 || len(d.Sensitive) > access.MaxSensitive {
 			in.Malformed = true

@@ -6,6 +6,7 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
@@ -25,7 +26,7 @@ var compressBuffers = sync.Pool{New: func() any { return new([]byte) }}
 // The codec is S2, because it gives up quickly on random bytes, such as an encrypted value. A stronger codec would
 // spend time on such values and save nothing.
 func Compress(command []byte, level uint64) ([]byte, error) {
-	if level < model.CompressionLevel || len(command) < compressFromBytes {
+	if level < feature.CompressionLevel || len(command) < compressFromBytes {
 		return command, nil
 	}
 	block := compressBuffers.Get().(*[]byte)

@@ -3,6 +3,7 @@ package logcmd
 import (
 	"fmt"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
@@ -81,7 +82,7 @@ func isKnown(kind Kind, version int, level, maxLevel uint64) bool {
 	}
 	// KindFirstLevel raises the level of a new store, so Table must allow it at level 1. But programs that knew
 	// only level 1 didn't have it, so it is unknown to a member with that maxLevel.
-	if kind == KindFirstLevel && maxLevel == model.FirstFeatureLevel {
+	if kind == KindFirstLevel && maxLevel == feature.FirstLevel {
 		return false
 	}
 	return layouts[version-1].Level <= level

@@ -3,6 +3,7 @@ package logcmd
 import (
 	"cmp"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
@@ -114,7 +115,7 @@ type FirstLevel struct {
 
 // Check implements Command.
 func (f *FirstLevel) Check() error {
-	if f.Level <= model.FirstFeatureLevel {
+	if f.Level <= feature.FirstLevel {
 		return model.Invalidf("settings", "the first feature level is %d and must be at least 2", f.Level)
 	}
 	return nil

@@ -3,6 +3,7 @@ package logcmd
 import (
 	"fmt"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
@@ -68,68 +69,68 @@ type Layout struct {
 var Table = [256]Row{
 	KindPut: {
 		New:     empty[Put],
-		Layouts: []Layout{{length: 6, Level: 1}},
+		Layouts: []Layout{{length: 6, Level: feature.FirstLevel}},
 	},
 	KindDelete: {
 		New:     empty[Delete],
-		Layouts: []Layout{{length: 4, Level: 1}},
+		Layouts: []Layout{{length: 4, Level: feature.FirstLevel}},
 	},
 	KindRecover: {
 		New:     empty[Recover],
-		Layouts: []Layout{{length: 1, Level: 1}},
+		Layouts: []Layout{{length: 1, Level: feature.FirstLevel}},
 	},
 	KindTxn: {
 		New: empty[Txn],
 		Layouts: []Layout{
-			{length: 4, Level: 1},
-			{length: 4, Level: model.ReleaseLevel, growth: (model.MaxLargeTxnOperations - 1) * model.WriteOverheadBytes},
+			{length: 4, Level: feature.FirstLevel},
+			{length: 4, Level: feature.ReleaseLevel, growth: (model.MaxLargeTxnOperations - 1) * model.WriteOverheadBytes},
 		},
 	},
 	KindRollback: {
 		New: empty[Rollback],
 		Layouts: []Layout{
-			{length: 4, Level: 1, growth: model.MaxRevisionBytes},
-			{length: 5, Level: 1, growth: model.MaxRevisionBytes},
+			{length: 4, Level: feature.FirstLevel, growth: model.MaxRevisionBytes},
+			{length: 5, Level: feature.FirstLevel, growth: model.MaxRevisionBytes},
 		},
 		Bulk: true,
 	},
 	KindPutSettings: {
 		New: empty[PutSettings],
 		Layouts: []Layout{
-			{length: 8, Level: 1},
-			{length: 9, Level: model.RetentionLevel},
+			{length: 8, Level: feature.FirstLevel},
+			{length: 9, Level: feature.RetentionLevel},
 		},
 	},
 	KindPutNamespaceSettings: {
 		New:     empty[PutNamespaceSettings],
-		Layouts: []Layout{{length: 4, Level: 1}},
+		Layouts: []Layout{{length: 4, Level: feature.FirstLevel}},
 	},
 	KindWithMeta: {
 		New:     empty[WithMeta],
-		Layouts: []Layout{{length: 5, Level: 1}},
+		Layouts: []Layout{{length: 5, Level: feature.FirstLevel}},
 	},
 	KindAttachSchema: {
 		New:     empty[AttachSchema],
-		Layouts: []Layout{{length: 5, Level: 1}},
+		Layouts: []Layout{{length: 5, Level: feature.FirstLevel}},
 	},
 	KindDetachSchema: {
 		New:     empty[DetachSchema],
-		Layouts: []Layout{{length: 4, Level: 1}},
+		Layouts: []Layout{{length: 4, Level: feature.FirstLevel}},
 	},
 	KindFirstLevel: {
 		New:     empty[FirstLevel],
-		Layouts: []Layout{{length: 1, Level: 1}},
+		Layouts: []Layout{{length: 1, Level: feature.FirstLevel}},
 	},
 	KindWithPermit: {
 		New:     empty[WithPermit],
-		Layouts: []Layout{{length: 5, Level: model.AccessLevel}},
+		Layouts: []Layout{{length: 5, Level: feature.AccessLevel}},
 	},
 	// Version 2 has the same fields, but its document may have sensitive prefixes.
 	KindSetAccess: {
 		New: empty[SetAccess],
 		Layouts: []Layout{
-			{length: 4, Level: model.AccessLevel},
-			{length: 4, Level: model.SensitiveLevel},
+			{length: 4, Level: feature.AccessLevel},
+			{length: 4, Level: feature.SensitiveLevel},
 		},
 	},
 	KindMakeRelease: {
@@ -139,11 +140,11 @@ var Table = [256]Row{
 	},
 	KindDeleteRelease: {
 		New:     empty[DeleteRelease],
-		Layouts: []Layout{{length: 3, Level: model.ReleaseLevel}},
+		Layouts: []Layout{{length: 3, Level: feature.ReleaseLevel}},
 	},
 	KindReleaseRollback: {
 		New:     empty[ReleaseRollback],
-		Layouts: []Layout{{length: 6, Level: model.ReleaseLevel, growth: model.MaxRevisionBytes}},
+		Layouts: []Layout{{length: 6, Level: feature.ReleaseLevel, growth: model.MaxRevisionBytes}},
 		Bulk:    true,
 	},
 	KindSetChannel: {
@@ -152,35 +153,35 @@ var Table = [256]Row{
 	},
 	KindPurge: {
 		New:     empty[Purge],
-		Layouts: []Layout{{length: 1, Level: model.FloorLevel}},
+		Layouts: []Layout{{length: 1, Level: feature.FloorLevel}},
 	},
 	KindWithReason: {
 		New:     empty[WithReason],
-		Layouts: []Layout{{length: 2, Level: model.ReasonLevel}},
+		Layouts: []Layout{{length: 2, Level: feature.ReasonLevel}},
 	},
 	KindRevert: {
 		New:     empty[Revert],
-		Layouts: []Layout{{length: 2, Level: model.ReasonLevel, growth: model.MaxRevisionBytes}},
+		Layouts: []Layout{{length: 2, Level: feature.ReasonLevel, growth: model.MaxRevisionBytes}},
 		Bulk:    true,
 	},
 	KindCompressed: {
 		New:     empty[Compressed],
-		Layouts: []Layout{{length: 1, Level: model.CompressionLevel}},
+		Layouts: []Layout{{length: 1, Level: feature.CompressionLevel}},
 	},
 }
 
 const maxReleaseGrowth = model.MaxRevisionBytes + model.ReleaseOverheadBytes + model.MaxAuthorBytes
 
 var makeReleaseLayouts = []Layout{
-	{length: 4, Level: model.ReleaseLevel, growth: maxReleaseGrowth},
-	{length: 5, Level: model.LayersLevel, growth: maxReleaseGrowth},
+	{length: 4, Level: feature.ReleaseLevel, growth: maxReleaseGrowth},
+	{length: 5, Level: feature.LayersLevel, growth: maxReleaseGrowth},
 }
 
 var setChannelLayouts = []Layout{
-	{length: 4, Level: model.ChannelLevel, growth: channel.OverheadBytes},
-	{length: 4, Level: model.FleetLevel, growth: channel.OverheadBytes},
-	{length: 4, Level: model.RetryLevel, growth: channel.OverheadBytes},
-	{length: 4, Level: model.LayersLevel, growth: channel.OverheadBytes},
+	{length: 4, Level: feature.ChannelLevel, growth: channel.OverheadBytes},
+	{length: 4, Level: feature.FleetLevel, growth: channel.OverheadBytes},
+	{length: 4, Level: feature.RetryLevel, growth: channel.OverheadBytes},
+	{length: 4, Level: feature.LayersLevel, growth: channel.OverheadBytes},
 }
 
 // Command is a decoded command.

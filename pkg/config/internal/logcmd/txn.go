@@ -3,6 +3,7 @@ package logcmd
 import (
 	"fmt"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
@@ -147,7 +148,7 @@ func (f *Txn) Layout() byte {
 func (f *Txn) CheckSize(level uint64) error {
 	limit := model.TxnLimit(level)
 	remedy := ""
-	if level < model.ReleaseLevel && f.Layout() == LargeTxnLayout {
+	if level < feature.ReleaseLevel && f.Layout() == LargeTxnLayout {
 		remedy = "; feature level 4 allows 1000 (upgrade all members, then run conclave settings set --feature-level 4)"
 	}
 	if n := len(f.Then) + len(f.Else); n == 0 || n > limit {

@@ -5,15 +5,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
-	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
 // hasCase reports whether dispatch knows the type of command. An empty command hasn't passed its
 // Check, so its handler may panic for another reason.
 func hasCase(command logcmd.Command) (found bool) {
 	defer func() { found = !strings.Contains(fmt.Sprint(recover()), "has no case in dispatch") }()
-	New(model.FeatureLevel).dispatch(1, command)
+	New(feature.NewestLevel).dispatch(1, command)
 	return true
 }
 

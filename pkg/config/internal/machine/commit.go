@@ -3,6 +3,7 @@ package machine
 import (
 	"cmp"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
@@ -116,7 +117,7 @@ func (m *Machine) recordRevision(r *mvcc.PackedRevision) {
 	r.TimeMillis = m.current.stamp.TimeMillis
 	r.AgeMillis = m.history.AgeMillis
 	// From FloorLevel on, a revision without keys belongs to its command's namespace, and is pruned with it.
-	if len(r.Changes) == 0 && m.settings.FeatureLevel >= model.FloorLevel {
+	if len(r.Changes) == 0 && m.settings.FeatureLevel >= feature.FloorLevel {
 		r.Namespace = m.current.namespace
 	}
 	r.Reason = cmp.Or(r.Reason, m.current.reason)

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
@@ -24,7 +25,7 @@ const (
 
 // attachEvent attaches an event to the next revision.
 func (m *Machine) attachEvent(e channel.Event) {
-	if len(e.Kinds) == 0 || m.settings.FeatureLevel < model.EventLevel {
+	if len(e.Kinds) == 0 || m.settings.FeatureLevel < feature.EventLevel {
 		return
 	}
 	prefixAndLayers := strings.Join(slices.Concat([]string{e.Prefix}, e.Layers), model.LayerSeparator)
@@ -41,7 +42,7 @@ func (m *Machine) attachEvent(e channel.Event) {
 // attachChannelEvent attaches the event of a channel's change to the next revision.
 func (m *Machine) attachChannelEvent(old, next *channel.Channel) {
 	e := channel.RolloutEvent(old, next, m.revision)
-	if m.settings.FeatureLevel >= model.PolicyEventLevel {
+	if m.settings.FeatureLevel >= feature.PolicyEventLevel {
 		e = channel.WithPolicyChange(e, old, next)
 	}
 	e.Layers = cmp.Or(next, old).Policy.Layers

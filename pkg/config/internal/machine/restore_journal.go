@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
@@ -84,7 +85,7 @@ func (c *contents) isValidRevision(revision *mvcc.PackedRevision, changes uint64
 	if revision.Namespace == "" {
 		return true
 	}
-	return c.settings.FeatureLevel >= model.FloorLevel && model.CheckNamespace(revision.Namespace) == nil
+	return c.settings.FeatureLevel >= feature.FloorLevel && model.CheckNamespace(revision.Namespace) == nil
 }
 
 // readChange reads one change of a revision. The frame holds only the replaced entry. readChange rebuilds the

@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// This file writes and reads the entries of releases. From model.RetentionLevel on, only the oldest release of a
+// This file writes and reads the entries of releases. From feature.RetentionLevel on, only the oldest release of a
 // namespace that holds a version has its entry. Later releases have a reference:
 //
 //	Revision | Index
@@ -36,7 +36,7 @@ func (w writtenVersions) write(out *frameWriter, key string, p mvcc.PackedEntry)
 }
 
 // readReleasedEntry reads an entry of a release that copies revision. known holds the versions of the namespace's
-// earlier releases, and is empty below model.RetentionLevel.
+// earlier releases, and is empty below feature.RetentionLevel.
 func (r *frameReader) readReleasedEntry(
 	known *mvcc.ReleasedVersions, revision uint64,
 ) (key string, entry mvcc.PackedEntry, err error) {

@@ -5,7 +5,6 @@
 //
 // # Files
 //
-//	feature              every feature level
 //	limits, settings     fixed limits; replicated ones
 //	names, layers        valid namespaces, keys, release names and layers
 //	entry, precondition  a version of a key; conditions on it

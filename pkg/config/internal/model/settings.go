@@ -1,5 +1,7 @@
 package model
 
+import "github.com/conclave-dev/conclave/internal/feature"
+
 // Settings are the limits of the whole store. They are replicated, and no member's flag
 // overrides them. In PutSettings, a field that is 0 gets its default.
 type Settings struct {
@@ -19,7 +21,7 @@ type Settings struct {
 	// idempotency key. Default and minimum 10 minutes, at most a day.
 	IdempotencyWindowMillis uint64
 	// FeatureLevel selects the commands that the store accepts. It can only rise, from 1 to
-	// the constant FeatureLevel, and 0 leaves it unchanged. Raise it only when every member's
+	// feature.NewestLevel, and 0 leaves it unchanged. Raise it only when every member's
 	// program knows the level: any other member stops applying the log.
 	FeatureLevel uint64
 	// HistoryVersions is how many of a live key's last writes can still be read and reverted after
@@ -40,7 +42,7 @@ const (
 // wants the store to forget. Below RetentionLevel, the result is 0.
 func (s Settings) ProtectedWrites() uint64 {
 	switch {
-	case s.FeatureLevel < RetentionLevel || s.HistoryVersions == NoHistoryVersions:
+	case s.FeatureLevel < feature.RetentionLevel || s.HistoryVersions == NoHistoryVersions:
 		return 0
 	case s.HistoryVersions > 0:
 		return uint64(s.HistoryVersions)
@@ -73,7 +75,7 @@ const (
 var InitialSettings = Settings{
 	QuotaBytes: DefaultQuotaBytes, HistoryAgeMillis: DefaultHistoryAgeMillis, HistoryRevisions: DefaultHistoryRevisions,
 	HistoryBytes: DefaultHistoryBytes, IdempotencyWindowMillis: DefaultIdempotencyWindowMillis,
-	FeatureLevel: FirstFeatureLevel,
+	FeatureLevel: feature.FirstLevel,
 }
 
 // NamespaceSettings are the limits of one namespace. The zero value means no settings.

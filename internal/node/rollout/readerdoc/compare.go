@@ -37,29 +37,30 @@ func (d *Renderer) Compare(
 		// The channel doesn't serve this request, whichever release is stable.
 		return rollout.Unchanged, nil
 	}
-	render := func(release string) (etag string, violations rendercache.Violations, err error) {
+	render := func(release string) (etag string, breaksSchema bool, err error) {
 		renderKey, layersErr := releaseKeyOf(r, view, channel, release)
 		if layersErr != nil {
-			return "", violations, nil // The release yields no document, and a retry wouldn't help.
+			return "", false, nil // The release yields no document, and a retry wouldn't help.
 		}
 		return d.ETag(ctx, time.Now().Add(d.timeout), renderKey, view, release)
 	}
-	stableETag, stableViolations, err := render(channel.Stable.Name)
+	stableETag, stableBreaksSchema, err := render(channel.Stable.Name)
 	if err != nil {
 		return rollout.Uncompared, err
 	}
-	candidateETag, candidateViolations, err := render(channel.Rollout.Release.Name)
+	candidateETag, candidateBreaksSchema, err := render(channel.Rollout.Release.Name)
 	if err != nil {
 		return rollout.Uncompared, err
 	}
 
 	// An empty ETag means that the release yields no document.
+	stableIsValid := stableETag != "" && !stableBreaksSchema
 	switch {
 	case candidateETag == stableETag:
 		return rollout.Unchanged, nil
 	case candidateETag == "":
 		return rollout.Broken, nil
-	case stableETag != "" && candidateViolations.AddsTo(stableViolations):
+	case candidateBreaksSchema && stableIsValid:
 		return rollout.Broken, nil
 	}
 	return rollout.Changed, nil
@@ -117,7 +118,7 @@ func (d *Renderer) RenderFailure(
 	switch {
 	case doc.Absent:
 		return fmt.Sprintf("it has none of the keys %+q; restore one of them", renderKey.Sources())
-	case doc.Violations.Render || doc.Violations.Pair:
+	case doc.BreaksSchema:
 		// The first warning describes the violation. It is safe to show, because it names only fields that the
 		// schema declares.
 		return doc.Warnings[0]

@@ -108,7 +108,8 @@ func TestRenderFailureNamesKeyAndField(t *testing.T) {
 	}
 }
 
-func TestCompareHoldsPairOfTreeToSchema(t *testing.T) {
+// A framework may accept a pair that violates the schema, so only files of one name break a tree.
+func TestCompareToleratesPairThatViolatesSchema(t *testing.T) {
 	store, renderer := newRenderer(t)
 	ctx := t.Context()
 	must := func(_ config.Result, err error) {
@@ -137,12 +138,12 @@ func TestCompareHoldsPairOfTreeToSchema(t *testing.T) {
 		Namespace: "pay", Layers: "base/" + rendercache.LayerSeparator + "prod/", Format: "tree",
 	}
 	for names, want := range map[[2]string]rollout.Effect{
-		{"good", "text"}:         rollout.Broken,
+		{"good", "text"}:         rollout.Changed,
 		{"text", "other-text"}:   rollout.Changed,
+		{"good", "short-list"}:   rollout.Changed,
+		{"good", "null"}:         rollout.Changed,
+		{"good", "bad-namesake"}: rollout.Broken,
 		{"text", "bad-namesake"}: rollout.Broken,
-		// Frameworks merge lists and nulls by their own rules.
-		{"good", "short-list"}: rollout.Changed,
-		{"good", "null"}:       rollout.Changed,
 	} {
 		var channel config.Channel
 		channel.Stable.Name, channel.Rollout.Release.Name = names[0], names[1]

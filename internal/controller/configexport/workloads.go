@@ -88,7 +88,9 @@ func (w workload) hasMissingOrOutdatedPods() bool {
 		outdated := o.Status.UpdatedReplicas < o.Status.Replicas
 		return o.Status.ObservedGeneration == o.Generation && (missing || outdated)
 	case *appsv1.StatefulSet:
-		return o.Status.ObservedGeneration == o.Generation && o.Status.AvailableReplicas < ptr.Deref(o.Spec.Replicas, 1)
+		// A broken pod also stops a scale-down, so surplus pods must not make up for it.
+		wanted := max(ptr.Deref(o.Spec.Replicas, 1), o.Status.Replicas)
+		return o.Status.ObservedGeneration == o.Generation && o.Status.AvailableReplicas < wanted
 	case *appsv1.DaemonSet:
 		return o.Status.ObservedGeneration == o.Generation && o.Status.NumberUnavailable > 0
 	}

@@ -178,7 +178,7 @@ func New(o Options) (*Client, error) {
 	// Another RoundTripper may sign, record or fake requests, and doesn't expect a ping.
 	_, standard := cmp.Or(c.http.Transport, http.DefaultTransport).(*http.Transport)
 	c.pings.enabled = standard && o.Attempts > 1
-	c.pings.markEndpointsWithPath(o.Endpoints)
+	c.pings.setEndpoints(o.Endpoints)
 	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return c, nil
 }

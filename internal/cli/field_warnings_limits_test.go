@@ -68,7 +68,7 @@ func TestStrictPutSaysThatItSkipsLargeLayers(t *testing.T) {
 	}
 	g.want("import shop - --format dotenv --prefix app/prod/many/", lines.String(), exitOK, "")
 	got := g.want("put shop app/prod/app.yaml - --strict", "version: 1\n", exitOK, "its layers have over 10000 keys").err
-	if !strings.Contains(got, "field /version was a string") {
+	if !strings.Contains(got, "field /version changes from a string") {
 		t.Errorf("put prints %q, want also the comparison with the stored file", got)
 	}
 }
@@ -99,15 +99,20 @@ func TestDryRunsOfAGoClientGetNoFieldWarningsUnasked(t *testing.T) {
 	}
 }
 
-func TestPatchWarnsOnceOfABrokenMergeOnAnyNode(t *testing.T) {
-	g := newEnvironments(t, fileTree{"base/ä.yaml": "pool: 1\n", "prod/ä.yaml": "pool: 2\n"})
-	g.want("schema set shop app/base/ -", `{"properties": {"pool": {"maximum": 5}}}`, exitOK, "")
+// newAndReleasedEndpoints returns the node's endpoint, and one that sends no field warnings, like 0.10.0.
+func (g *apiFixture) newAndReleasedEndpoints(t *testing.T) []string {
 	released := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.Header.Del("Prefer")
 		g.server.Config.Handler.ServeHTTP(w, r)
 	}))
-	defer released.Close()
-	for i, endpoint := range []string{g.server.URL, released.URL} {
+	t.Cleanup(released.Close)
+	return []string{g.server.URL, released.URL}
+}
+
+func TestPatchWarnsOnceOfABrokenMergeOnAnyNode(t *testing.T) {
+	g := newEnvironments(t, fileTree{"base/ä.yaml": "pool: 1\n", "prod/ä.yaml": "pool: 2\n"})
+	g.want("schema set shop app/base/ -", `{"properties": {"pool": {"maximum": 5}}}`, exitOK, "")
+	for i, endpoint := range g.newAndReleasedEndpoints(t) {
 		line := "patch shop app/prod/ä.yaml - --if-match '*' --endpoint " + endpoint
 		got := g.want(line, fmt.Sprintf(`{"pool": %d}`, 10+i), exitOK, "").err
 		if strings.Count(got, "breaks its schema") != 1 {
@@ -116,11 +121,80 @@ func TestPatchWarnsOnceOfABrokenMergeOnAnyNode(t *testing.T) {
 	}
 }
 
+const tlsNeedsCA = `{"dependentRequired": {"tls": ["ca"]}}`
+
 func TestImportJudgesAnOverlayByItsNewBase(t *testing.T) {
 	g := newEnvironments(t, fileTree{"base/app.yaml": "a: 1\n", "prod/app.yaml": "a: 2\n"})
-	g.want("schema set shop app/base/ -", `{"dependentRequired": {"tls": ["ca"]}}`, exitOK, "")
-	g.saveConfig(fileTree{"base/app.yaml": "a: 1\nca: x\n", "prod/app.yaml": "a: 2\ntls: true\n"})
-	if got := g.want("import shop config --prefix app/", "", exitOK, "").err; strings.Contains(got, "warning:") {
-		t.Errorf("import prints %q, want no warning", got)
+	g.want("schema set shop app/base/ -", tlsNeedsCA, exitOK, "")
+	for _, endpoint := range g.newAndReleasedEndpoints(t) {
+		line := "import shop config --prefix app/ --endpoint " + endpoint
+		for base, want := range map[string]int{"a: 1\nca: x\n": 0, "a: 3\n": 1} {
+			g.saveConfig(fileTree{"base/app.yaml": "a: 1\n", "prod/app.yaml": "a: 2\n"})
+			g.want(line, "", exitOK, "")
+			g.saveConfig(fileTree{"base/app.yaml": base, "prod/app.yaml": "a: 2\ntls: true\n"})
+			got := g.want(line, "", exitOK, "").err
+			if strings.Count(got, "warning:") != want || strings.Count(got, "breaks its schema") != want {
+				t.Errorf("with the base %q, %s prints %q, want %d warnings", base, line, got, want)
+			}
+		}
+	}
+}
+
+func TestDryRunOfImportWarnsOnceOfABrokenMerge(t *testing.T) {
+	g := newEnvironments(t, fileTree{"base/ä.yaml": "a: 1\n", "prod/ä.yaml": "a: 2\n"})
+	g.want("schema set shop app/base/ -", tlsNeedsCA, exitOK, "")
+	for _, base := range []string{"a: 1\n", "a: 3\n"} {
+		g.saveConfig(fileTree{"base/ä.yaml": base, "prod/ä.yaml": "a: 2\ntls: true\n"})
+		for _, endpoint := range g.newAndReleasedEndpoints(t) {
+			line := "import shop config --prefix app/ --dry-run --endpoint " + endpoint
+			if got := g.want(line, "", exitOK, "").err; strings.Count(got, "breaks its schema") != 1 {
+				t.Errorf("with the base %q, %s prints %q, want one warning of the schema", base, line, got)
+			}
+		}
+	}
+}
+
+// txnOfFiles returns a transaction that puts YAML files under app/.
+func txnOfFiles(files fileTree) string {
+	var puts []string
+	for name, value := range files {
+		const put = `{"op": "put", "key": %q, "text": %q, "type": "application/yaml"}`
+		puts = append(puts, fmt.Sprintf(put, "app/"+name, value))
+	}
+	return `{"then": [` + strings.Join(puts, ",") + `]}`
+}
+
+func TestDryRunOfTxnKeepsTheSchemaWarningUnlessTheNewBaseIsValid(t *testing.T) {
+	g := newEnvironments(t, fileTree{"base/app.yaml": "a: 1\n", "prod/app.yaml": "a: 2\n"})
+	g.want("schema set shop app/base/ -", tlsNeedsCA, exitOK, "")
+	for name, c := range map[string]struct {
+		base string
+		want int
+	}{
+		"broken":    {"a: 3\n", 1},
+		"repaired":  {"a: 3\nca: x\n", 0},
+		"too large": {"a: 3\n# " + strings.Repeat("x", 128<<10) + "\n", 1},
+	} {
+		txn := txnOfFiles(fileTree{"base/app.yaml": c.base, "prod/app.yaml": "a: 2\ntls: true\n"})
+		for _, line := range []string{"txn shop - --dry-run", "txn shop - --dry-run --output json"} {
+			got := g.want(line, txn, exitOK, "")
+			if strings.Count(got.out, "breaks its schema") != c.want || got.err != "" {
+				t.Errorf("%s: %s prints %q and %q, want %d warnings on standard output only", name, line, got.out, got.err, c.want)
+			}
+		}
+	}
+}
+
+func TestManyFieldWarningsLeaveTheOutputOfTxnAlone(t *testing.T) {
+	stored, changed := fileTree{}, fileTree{}
+	for i := range 51 {
+		name := fmt.Sprintf("base/%d.yaml", i)
+		stored[name] = "a: true\nb: true\n"
+		changed[name] = "a: x\nb: x\n"
+	}
+	g := newEnvironments(t, stored)
+	got := g.want("txn shop - --dry-run", txnOfFiles(changed), exitOK, "further field warnings were left out")
+	if want := "no errors; keys to change: 51\n"; got.out != want {
+		t.Errorf("txn --dry-run prints %q, want %q", got.out, want)
 	}
 }

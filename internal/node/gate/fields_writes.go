@@ -106,11 +106,14 @@ func (c *Call) findFields(ctx context.Context, view *config.View, txn config.Txn
 	for _, o := range c.chosenBranch(ctx, view, txn) {
 		check.addOperation(o)
 	}
-	// The store merges an overlay with its stored base, which is wrong if the transaction changes that too.
+	warnings := check.run(ctx)
+	// The store merges an overlay with its stored base, and so misses that the transaction repairs the base.
 	found.Findings = slices.DeleteFunc(found.Findings, func(f config.Finding) bool {
-		return strings.HasPrefix(f.Message, config.OverlayFinding) && check.isChanged(f.OtherKey)
+		isRepaired := check.isChanged(f.OtherKey) && check.isValid[overlayOfBase{base: f.OtherKey, overlay: f.Key}]
+		return isRepaired && strings.HasPrefix(f.Message, config.OverlayFinding)
 	})
-	for _, warning := range check.run(ctx) {
+	var fields []config.Finding
+	for _, warning := range warnings {
 		finding := config.Finding{Kind: FindingField, Warning: true, Key: warning.cause}
 		// An editor shows a finding at its key and line, so that key must be one that the transaction changes.
 		if warning.Key == warning.cause {
@@ -120,12 +123,19 @@ func (c *Call) findFields(ctx context.Context, view *config.View, txn config.Txn
 		}
 		// The store itself finds an overlay that breaks the schema of its namesake.
 		isFromStore := func(other config.Finding) bool {
-			return other.Kind != FindingField && other.Key == warning.Key && other.Message == warning.Text
+			return other.Key == warning.Key && other.Message == warning.Text
 		}
 		if !slices.ContainsFunc(found.Findings, isFromStore) {
-			found.Add(finding)
+			fields = append(fields, finding)
 		}
 	}
+	// Field warnings get only the room that is left, and don't set More, which scripts read.
+	room := config.MaxFindings - len(found.Findings)
+	if len(fields) > room && room > 0 {
+		fields[room-1] = config.Finding{Kind: FindingField, Warning: true, Key: fields[room-1].Key,
+			Message: "this and further field warnings were left out; use conclave check"}
+	}
+	found.Findings = append(found.Findings, fields[:min(room, len(fields))]...)
 }
 
 // chosenBranch returns the operations that a transaction's dry run has inspected.

@@ -7,13 +7,14 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 )
 
 const undoWarning = "warning: you may not be able to undo this delete"
 
-// fullHistoryFixture returns a store at level 9 with a full history of 1 MiB, which is sure to keep 85 KiB of one
+// fullHistoryFixture returns a store at level 9 with a full history of 1 MiB, which has room for 85 KiB of one
 // transaction and 32 KiB of several. The token app may use the keys of pay, but can't read the store's usage.
 func fullHistoryFixture(t *testing.T) *apiFixture {
 	g := newAPIFixture(t)
@@ -55,17 +56,47 @@ func TestDeleteWarnsIfItMayNotBeUndone(t *testing.T) {
 	}
 
 	asked := g.want("delete pay --prefix large/"+asApp, "n\n", 1, undoWarning).err
-	if !strings.Contains(asked, "large/b\n"+undoWarning) || !strings.Contains(asked, "jsonl\nCluster:") {
+	if !regexp.MustCompile(`large/b\n` + undoWarning + `.*\nTo save.*\nTo restore.*\nCluster:`).MatchString(asked) {
 		t.Errorf("the question is %q, want the warning between the keys and the question", asked)
 	}
-
-	// The printed command saves the keys.
-	_, save, _ := strings.Cut(dryRun.err, "To save the keys first, run: conclave ")
-	export, file, _ := strings.Cut(strings.TrimSpace(save), " > ")
-	g.save(file, g.want(export, "", 0, "").out)
 	g.want("delete pay --prefix large/ --yes"+asApp, "", 0, undoWarning)
-	g.want("import pay "+file+" --prefix large/"+asApp, "", 0, "2 created")
-	g.want("get pay large/b"+asApp, "", 0, "b")
+}
+
+// saveAsAdvised runs the export that a dry run prints, and returns the import that it prints.
+func (g *apiFixture) saveAsAdvised(line string) (restore string) {
+	g.t.Helper()
+	advice := g.want(line+" --dry-run"+asApp, "", 0, undoWarning).err
+	commandAfter := func(label string) string {
+		_, rest, _ := strings.Cut(advice, label+", run: conclave ")
+		printed, _, _ := strings.Cut(rest, "\n")
+		return printed
+	}
+	export, file, _ := strings.Cut(commandAfter("To save the keys first"), " > ")
+	g.save(file, g.want(export, "", 0, "").out)
+	return commandAfter("To restore them later")
+}
+
+func TestPrintedCommandsSaveAndRestoreTheKeys(t *testing.T) {
+	g := fullHistoryFixture(t)
+	g.want("put pay other/deep/a - --type text/plain"+asApp, strings.Repeat("o", 200_000), 0, "")
+	g.want("put pay other/deep/b --value b"+asApp, "", 0, "")
+	g.check(os.Mkdir("source", 0o700))
+	g.save("source/new", "1")
+	// The export has each key's revision, which an import changes.
+	revision := regexp.MustCompile(`"revision":\d+`)
+	keys := func() string { return revision.ReplaceAllString(g.want("export pay"+asApp, "", 0, "").out, "") }
+	before := keys()
+
+	const deleteLarge, pruneOther = "delete pay --prefix large/", "import pay source --prefix other/deep/ --prune"
+	restoreLarge := g.saveAsAdvised(deleteLarge)
+	g.want(deleteLarge+" --yes"+asApp, "", 0, "2 deleted")
+	restoreOther := g.saveAsAdvised(pruneOther)
+	g.want(pruneOther+asApp, "", 0, "2 deleted")
+	g.want(restoreLarge, "", 0, "2 created")
+	g.want(restoreOther, "", 0, "2 created")
+	if keys() != before {
+		t.Error("the printed commands didn't restore the namespace")
+	}
 }
 
 func TestDeleteInBatchesHasALowerBound(t *testing.T) {
@@ -81,7 +112,7 @@ func TestDeleteInBatchesHasALowerBound(t *testing.T) {
 	}
 	g.wantNoUndoWarning("delete pay --prefix many/ --dry-run"+asApp, "")
 	g.want("put pay many/more --value 1"+asApp, "", 0, "")
-	g.want("delete pay --prefix many/ --dry-run"+asApp, "", 0, "sure to keep only 160 KiB")
+	g.want("delete pay --prefix many/ --dry-run"+asApp, "", 0, "room for only 160 KiB")
 }
 
 func TestPruneCountsWhatTheImportReplaces(t *testing.T) {
@@ -108,8 +139,8 @@ func TestUndoWarningWithoutListedBounds(t *testing.T) {
 		node.ServeHTTP(w, r)
 	})
 	g.wantNoUndoWarning("delete pay --prefix small/ --dry-run --admin", "")
-	g.want("delete pay --prefix large/ --dry-run --admin", "", 0, "sure to keep only 85 KiB")
-	g.want("delete pay --prefix huge/ --dry-run"+asApp, "", 0, "sure to keep only 682 KiB")
+	g.want("delete pay --prefix large/ --dry-run --admin", "", 0, "room for only 85 KiB")
+	g.want("delete pay --prefix huge/ --dry-run"+asApp, "", 0, "room for only 682 KiB")
 }
 
 func TestDeleteSaysIfItCannotTellAboutUndo(t *testing.T) {

@@ -76,7 +76,7 @@ test('the tray warns of a delete that history may lose at once', async (t) => {
   await go(page, '#/keys/lost/large');
   await click(page, 'Delete');
   await see(tray, 'You may not be able to undo this delete');
-  await see(tray, 'conclave export lost > lost-saved.jsonl');
+  await see(tray, /"conclave export lost > (lost-\d{8}T\d{6}Z\.jsonl)".*"conclave import lost \1"/);
   await checkAccessible(page);
   await publish(page);
   await assert.rejects(cluster.request('GET', '/v1/kv/lost/large'), /key_not_found/);

@@ -88,6 +88,18 @@ function isStrictJSON(text) {
 }
 
 /**
+ * Names the commands that save and restore a namespace. The file's name has the time, so that a later export can't
+ * overwrite the only copy of deleted keys.
+ * @param {string} namespace
+ */
+function saveAdvice(namespace) {
+  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
+  const file = `${namespace}-${time}.jsonl`;
+  return `To save the namespace first, run "conclave export ${namespace} > ${file}". `
+    + `To write all of its saved keys back, run "conclave import ${namespace} ${file}".`;
+}
+
+/**
  * Sends the transaction to the node's check. `accepted` says that the store would take it.
  * @param {Item[]} items
  * @param {AbortSignal} signal
@@ -97,8 +109,7 @@ function check(items, signal) {
   return post('check', transaction(items), '', signal).then(({ body, headers }) => {
     const warning = headers.get('Conclave-Undo-Warning');
     if (!warning) return body;
-    const message = `${warning[0].toUpperCase()}${warning.slice(1)}. To save the keys first, run: `
-      + `conclave export ${items[0].namespace} > ${items[0].namespace}-saved.jsonl`;
+    const message = `${warning[0].toUpperCase()}${warning.slice(1)}. ${saveAdvice(items[0].namespace)}`;
     return { ...body, findings: [...body.findings, { kind: 'warning', severity: 'warning', message }] };
   }, async (error) => {
     const { warnings } = await createSingleKey(items, error, { dryRun: true, signal });

@@ -87,11 +87,9 @@ func (f undoFixture) mostWithoutWarning(limit int) int {
 	return min(limit, len(f.files))
 }
 
-// canUndo deletes files in a copy of the store, and reports whether a rollback restores them a minute later.
-// Meanwhile the store gets a write of 5 KB each second, and pay gets every tenth.
-func (f undoFixture) canUndo(files int) bool {
+// deleted returns a copy of the store in which files are deleted.
+func (f undoFixture) deleted(files int) *log {
 	l := f.Restored()
-	before := l.State.View()
 	for batch := range slices.Chunk(f.files[:files], config.MaxLargeTxnOperations) {
 		txn := config.Txn{Namespace: "pay"}
 		for _, key := range batch {
@@ -101,6 +99,13 @@ func (f undoFixture) canUndo(files int) bool {
 			f.T.Fatal(err)
 		}
 	}
+	return l
+}
+
+// canUndo deletes files in a copy of the store, and reports whether a rollback restores them a minute later.
+// Meanwhile the store gets a write of 5 KB each second, and pay gets every tenth.
+func (f undoFixture) canUndo(files int) bool {
+	l := f.deleted(files)
 	for second := range 60 {
 		namespace := fmt.Sprint("team-", second%10)
 		if second%10 == 9 {
@@ -108,7 +113,12 @@ func (f undoFixture) canUndo(files int) bool {
 		}
 		l.ApplyAt(config.Stamp{ElapsedMillis: 1000}, sizedPut(namespace, "later", fmt.Sprint(second), 5000))
 	}
-	result := l.Apply(&config.Rollback{Namespace: "pay", Prefix: "app/", To: before.Revision})
+	return f.rollsBack(l, files)
+}
+
+// rollsBack reports whether a rollback restores the files in l, which deleted returned.
+func (f undoFixture) rollsBack(l *log, files int) bool {
+	result := l.Apply(&config.Rollback{Namespace: "pay", Prefix: "app/", To: f.State.View().Revision})
 	return result.Err() == nil && int(result.Changes) == files
 }
 
@@ -141,6 +151,42 @@ func TestUndoBoundsHoldInFullStores(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+// The manual says how much a namespace may write after a delete, before a full history loses the delete.
+func TestBusyNamespaceLosesItsDeleteAsDocumented(t *testing.T) {
+	tier.Long(t)
+	const historyBytes, fileBytes = 8 << 20, 20_000
+	for _, p := range pasts {
+		t.Run(p.name, func(t *testing.T) {
+			f := newUndoFixture(t, config.RetentionLevel, historyBytes, p, historyBytes/fileBytes, fileBytes)
+			files := f.mostWithoutWarning(len(f.files))
+			rewrite := func(l *log, version int) { l.Apply(sizedPut("pay", "later", fmt.Sprint(version), fileBytes)) }
+			l := f.deleted(files)
+			rewrites := 0
+			for l.State.View().Floor("pay") <= f.State.View().Revision && rewrites < historyBytes/fileBytes {
+				rewrite(l, rewrites)
+				rewrites++
+			}
+			replaced := (rewrites - 1) * fileBytes
+			t.Logf("the delete of %d files was lost after pay replaced %d KiB", files, replaced>>10)
+			documented := historyBytes / 16
+			if p.name == "deleted namespaces" {
+				documented = historyBytes / 32
+			}
+			if f.rollsBack(l, files) || replaced < documented-fileBytes {
+				t.Errorf("the delete lasted for %d replaced bytes, want its loss, at most one file before %d",
+					replaced, documented)
+			}
+			l = f.deleted(files)
+			for version := range rewrites - 1 {
+				rewrite(l, version)
+			}
+			if !f.rollsBack(l, files) {
+				t.Errorf("the rollback fails after %d rewrites, want it to work until the next", rewrites-1)
+			}
+		})
 	}
 }
 

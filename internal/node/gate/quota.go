@@ -11,7 +11,7 @@ import (
 // This file shows a caller how full the store's limits are, as far as its permissions go.
 
 // Limits returns the use of the limits in this member's current state. namespace, unless empty, omits the limits of
-// other namespaces, and adds the bounds for a delete that can be undone.
+// other namespaces, and adds the bounds for a delete that can be undone, if the caller may read a part of it.
 func (c *Call) Limits(namespace string, disks []limits.Disk) []limits.Use {
 	view := c.gate.store.Current()
 	list := limits.List(limits.Options{
@@ -22,7 +22,7 @@ func (c *Call) Limits(namespace string, disks []limits.Disk) []limits.Use {
 		WithoutDead: c.gate.options.Identity.WithoutDead,
 		Advisor:     &c.gate.advisor,
 	})
-	if namespace == "" {
+	if namespace == "" || !c.mayReadPart(namespace) {
 		return list
 	}
 	return append(list, limits.UndoLimits(view, namespace)...)

@@ -38,6 +38,9 @@ func TestClusterListsUndoBoundsForANamespace(t *testing.T) {
 	if got := e.ok("admin", getOf("/v1/cluster?limits=1")).body; strings.Contains(got, "undo_") {
 		t.Errorf("GET /v1/cluster?limits=1: got %s, want no undo bounds", got)
 	}
+	if got := e.ok("outsider", getOf("/v1/cluster?limits=1&namespace=pay")).body; strings.Contains(got, "undo_") {
+		t.Errorf("a caller without a permission in pay got %s, want no undo bounds", got)
+	}
 }
 
 func TestCheckWarnsOfADeleteThatHistoryMayLose(t *testing.T) {

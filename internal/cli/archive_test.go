@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"net/http"
 	"regexp"
 	"strings"
 	"testing"
@@ -139,4 +140,21 @@ func TestGetFindsAnArchivedVersionByItsTime(t *testing.T) {
 	g.want("get pay db/pool"+at(-3*time.Second), "", 1, "doesn't reach")
 	g.want("get pay absent"+at(0), "", 1, "doesn't reach")
 	g.want("list pay"+at(0), "", 1, "doesn't reach")
+}
+
+func TestGetKeepsThePrunedErrorIfTheSearchTimesOut(t *testing.T) {
+	g, _ := archiveFixture(t)
+	var second struct{ Time time.Time }
+	g.check(json.Unmarshal([]byte(g.want("history pay db/pool --count 1 -o json", "", 0, "").out), &second))
+	g.proxy(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if strings.HasPrefix(r.URL.Path, "/v1/history/") {
+			<-r.Context().Done()
+			return
+		}
+		node.ServeHTTP(w, r)
+	})
+	got := g.want("get pay db/pool --timeout 1s --at "+second.Time.Format(time.RFC3339), "", 1, "doesn't reach").err
+	if !strings.Contains(got, "raise --timeout") {
+		t.Errorf("get prints %q, want the advice to raise --timeout", got)
+	}
 }

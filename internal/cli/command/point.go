@@ -164,7 +164,11 @@ func (env *Env) resolvePoints(ctx context.Context, c *client.Client) error {
 		}
 		revision, err := c.RevisionAt(ctx, env.Cmd.Flags().Arg(0), p.Time, readOpts)
 		if errors.Is(err, client.CodePruned) && p.BelowFloor != nil {
-			if older, olderErr := p.BelowFloor(ctx, c, p.Time); older != 0 || olderErr != nil {
+			older, olderErr := p.BelowFloor(ctx, c, p.Time)
+			if errors.Is(olderErr, context.DeadlineExceeded) {
+				// The search reads every newer version. Keep the first error, which says how far history reaches.
+				env.Warnf("the search of the key's last writes timed out; to finish it, raise --timeout")
+			} else if older != 0 || olderErr != nil {
 				revision, err = older, olderErr
 			}
 		}

@@ -78,6 +78,8 @@ test('the tray warns of a delete that history may lose at once', async (t) => {
   await see(tray, 'You may not be able to undo this delete');
   await see(tray, /"conclave export lost > (lost-\d{8}T\d{6}Z\.jsonl)".*"conclave import lost \1"/);
   await checkAccessible(page);
+  // Publish checks again. A file name with a newer time would count as a new finding, and stop it.
+  await page.clock.setFixedTime(Date.now() + 5000);
   await publish(page);
   await assert.rejects(cluster.request('GET', '/v1/kv/lost/large'), /key_not_found/);
 });

@@ -88,12 +88,21 @@ function isStrictJSON(text) {
 }
 
 /**
- * Names the commands that save and restore a namespace. The file's name has the time, so that a later export can't
- * overwrite the only copy of deleted keys.
- * @param {string} namespace
+ * When each item first got a saveAdvice. The tray publishes only if its last check repeats the findings that it has
+ * shown, so the time in the advice must not change.
+ * @type {WeakMap<Item, string>}
  */
-function saveAdvice(namespace) {
-  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
+const adviceTimes = new WeakMap();
+
+/**
+ * Names the commands that save and restore an item's namespace. The file's name has the time, so that a later export can't
+ * overwrite the only copy of deleted keys.
+ * @param {Item} item
+ */
+function saveAdvice(item) {
+  const { namespace } = item;
+  const time = adviceTimes.get(item) ?? new Date().toISOString().replace(/[-:]|\.\d+/g, '');
+  adviceTimes.set(item, time);
   const file = `${namespace}-${time}.jsonl`;
   return `To save the namespace first, run "conclave export ${namespace} > ${file}". `
     + `To write all of its saved keys back, run "conclave import ${namespace} ${file}".`;
@@ -109,7 +118,7 @@ function check(items, signal) {
   return post('check', transaction(items), '', signal).then(({ body, headers }) => {
     const warning = headers.get('Conclave-Undo-Warning');
     if (!warning) return body;
-    const message = `${warning[0].toUpperCase()}${warning.slice(1)}. ${saveAdvice(items[0].namespace)}`;
+    const message = `${warning[0].toUpperCase()}${warning.slice(1)}. ${saveAdvice(items[0])}`;
     return { ...body, findings: [...body.findings, { kind: 'warning', severity: 'warning', message }] };
   }, async (error) => {
     const { warnings } = await createSingleKey(items, error, { dryRun: true, signal });

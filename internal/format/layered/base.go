@@ -38,8 +38,13 @@ func FindBase(
 	key string, declared []Stack, exists func(key string) bool, list func(folder string) []string,
 ) (base string, isPair bool) {
 	isInBase := slices.ContainsFunc(strings.Split(FolderOf(key), "/"), IsAssumedBase)
-	stacks := slices.DeleteFunc(StacksOf(key, declared), func(s Stack) bool { return s.IsAssumed && isInBase })
-	slices.Reverse(stacks) // The innermost assumed stack comes first.
+	stacks := slices.DeleteFunc(StacksOf(key, declared), func(s Stack) bool { return s.IsAssumed })
+	if !isInBase {
+		// A declared layer, such as app/, may hold app/base/ and app/prod/. So the assumed stacks always follow.
+		assumed := StacksOf(key, nil)
+		slices.Reverse(assumed) // The innermost comes first.
+		stacks = append(stacks, assumed...)
+	}
 	for _, stack := range stacks {
 		at := stack.LayerIndex(key)
 		name := strings.TrimPrefix(key, stack.Layers[at])

@@ -11,9 +11,10 @@ import (
 
 // Pair is a file of the base, with the overlays that are named for their layer and override it.
 type Pair struct {
-	// Names are relative to the layers. The base's name comes first. A render of these names merges Keys.
+	// Names are relative to the layers. The base's name comes first.
 	Names []string `json:"names"`
-	// Keys lists the existing sources in merge order.
+	// Keys lists the existing sources in the framework's order: by name, and then by layer. A render of Names merges
+	// the same keys, but by layer first.
 	Keys []string `json:"keys"`
 	// Profile lists the profiles under which Spring Boot or Quarkus reads the overlays. It is "" for other files.
 	Profile string `json:"profile,omitempty"`
@@ -75,10 +76,10 @@ func (e *Environment) Names() (names []string) {
 	return names
 }
 
-// Sources returns the values that a render of some names merges from some of the layers.
+// Sources returns the values of some names in some of the layers, in the order of Pair.Keys.
 func (e *Environment) Sources(layers []string, names ...string) (sources []document.Part) {
-	for _, layer := range layers {
-		for _, name := range names {
+	for _, name := range names {
+		for _, layer := range layers {
 			if value, exists := e.values[layer+name]; exists {
 				sources = append(sources, value)
 			}

@@ -21,6 +21,8 @@ func TestPairs(t *testing.T) {
 		// A render merges the overlay with its namesake in the next layer.
 		"base/a.json eu/a.prod.json prod/a.prod.json": "[{[a.json a.prod.json] [base/a.json prod/a.prod.json eu/a.prod.json] }]",
 		"base/default.json prod/prod.json":            "[{[default.json prod.json] [base/default.json prod/prod.json] }]",
+		// The framework reads the overlay after all files of the base's name.
+		"base/a.json eu/a.json prod/a.prod.json": "[{[a.json a.prod.json] [base/a.json eu/a.json prod/a.prod.json] }]",
 
 		"base/a.json base/b.json prod/prod.json":          "[]",
 		"base/a.yaml base/a.yml prod/a-prod.yaml":         "[]",
@@ -34,16 +36,28 @@ func TestPairs(t *testing.T) {
 	}
 }
 
+func TestPairedOverlayOverridesNamesakeOfLaterLayer(t *testing.T) {
+	values := map[string]document.Part{}
+	for i, key := range []string{"base/application.yaml", "prod/application-prod.yaml", "eu/application.yaml"} {
+		values[key] = document.Part{Key: key, Value: fmt.Append(nil, "pool: ", i+1)}
+	}
+	layers := []string{"base/", "prod/", "eu/"}
+	sources := NewEnvironment(layers, values).WithOverlays(layers, "application.yaml")
+	if got := string(MergedJSON(new(document.Workspace), sources, "prod,eu")); got != `{"pool":2}` {
+		t.Errorf("the pair merges to %s, want prod's pool 2", got)
+	}
+}
+
 func TestFindBase(t *testing.T) {
 	keys := strings.Fields("app/base/db.yaml base/app/prod/db.yaml base/log.yaml common/a.json eu/a.json shared/db.yaml")
-	declared := []Stack{{Layers: []string{"common/", "eu/", "live/"}}}
+	declared := []Stack{{Layers: []string{"common/", "eu/", "live/"}}, {Layers: []string{"shared/", "app/"}}}
 	exists := func(key string) bool { return slices.Contains(keys, key) }
 	for key, want := range map[string]string{
 		"app/prod/db.yaml":      "app/base/db.yaml false",
 		"app/prod/db-prod.yaml": "app/base/db.yaml true",
 		"live/a.json":           "eu/a.json false",
 		"live/a.live.json":      "common/a.json true",
-		"live/log.yaml":         " false",
+		"live/log.yaml":         "base/log.yaml false",
 		"cart/db.yaml":          " false",
 		"app/base/log.yaml":     " false",
 		"log.yaml":              " false",

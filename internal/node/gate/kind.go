@@ -87,7 +87,7 @@ func (c *Call) kindMistake(w writtenValue) string {
 	mayRead := func(key string) bool {
 		return c.May(access.Need{Right: access.Read, Namespace: w.namespace, Name: key})
 	}
-	base, hasBase := w.base()
+	base, hasBase := w.base(c.request.WantsFieldWarnings)
 	if hasBase && mayRead(base.Key) {
 		baseKind := kindOf(base)
 		if baseKind == kind {
@@ -127,8 +127,9 @@ func overlayKindMistake(value document.Part, kind valuekind.Kind, base document.
 	return fmt.Sprintf("is %s, but overrides %s in %+.100q; check that its readers expect that", kind, baseKind, base.Key)
 }
 
-// base returns the value that the key overrides.
-func (w writtenValue) base() (base document.Part, found bool) {
+// base returns the value that the key overrides. The base of a pair counts only with findsPair, because finding it
+// takes a listing, which is too costly for every write.
+func (w writtenValue) base(findsPair bool) (base document.Part, found bool) {
 	var stacks []layered.Stack
 	for _, channel := range w.view.Channels(w.namespace) {
 		stacks = append(stacks, layered.Stack{Layers: channel.Policy.Layers})
@@ -138,6 +139,9 @@ func (w writtenValue) base() (base document.Part, found bool) {
 		return exists
 	}
 	list := func(folder string) []string {
+		if !findsPair {
+			return nil
+		}
 		keys, _ := rendercache.KeysOf(w.view, w.namespace, []string{folder}, w.view.Revision, layered.MaxBaseKeys)
 		return keys
 	}

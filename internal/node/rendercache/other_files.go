@@ -68,8 +68,8 @@ func (doc *Document) omittedFileWarning(view *config.View, layer string, files [
 	return ""
 }
 
-// omittedBaseWarning names the base of a pair whose overlay is among the requested files, unless the base is too. It
-// returns "" if there is none. Like servesOtherFiles, it ignores the live keys.
+// omittedBaseWarning warns if a pair's overlay is among the requested files, and its base isn't. It doesn't name the
+// base, which the reader may have no permission to read. Like servesOtherFiles, it ignores the live keys.
 func (doc *Document) omittedBaseWarning(view *config.View, layers []document.Layer, files []string) string {
 	if doc.key.Release == 0 {
 		return ""
@@ -83,8 +83,8 @@ func (doc *Document) omittedBaseWarning(view *config.View, layers []document.Lay
 	slices.Sort(keys)
 	for _, pair := range layered.Pairs(doc.key.Folders(), keys) {
 		if !slices.Contains(files, pair.Names[0]) {
-			return fmt.Sprintf("prefix %+.100q has the file %+.100q, which %+.100q overrides and this render omits; add it as the first key, or deliver all files",
-				doc.prefixes[0], pair.Names[0], pair.Names[1])
+			return fmt.Sprintf("prefix %+.100q has a file that %+.100q overrides and this render omits; add it as the first key, or deliver all files",
+				doc.prefixes[0], pair.Names[1])
 		}
 	}
 	return ""

@@ -35,6 +35,9 @@ A single layer is merged over the folder base/ next to it, if there is one. A ch
 stands for its layers in its stable release; if it has no layers, name them too. Two
 releases with different layers are compared in the same way.
 
+Between two environments, an overlay that is named for its layer, such as prod/app-prod.yaml,
+is shown merged into its base. JSON keeps a record for each file, and adds the merge as "pair".
+
 Lists are compared by item. A line with ~ reports a moved item, or another order or encoding.
 If a file can't be merged, diff shows its layers' keys instead, goes on, and exits with 1.`,
 		Example: `  conclave diff pay --from 1h

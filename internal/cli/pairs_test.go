@@ -196,7 +196,8 @@ var pairingPlaces = map[string]struct {
 		if f.says("render pay --channel prod --key "+f.baseName+" --key "+f.name("prod"), "", "omits") {
 			f.t.Error("a render of both files warns of an omitted file")
 		}
-		return f.says("render pay --channel prod --key "+f.name("prod"), "", "overrides and this render omits")
+		return f.says("render pay --channel prod --key "+f.name("prod"), "",
+			fmt.Sprintf("has a file that %q overrides and this render omits", f.name("prod")))
 	}},
 	"schema of a tree": {true, func(f *layoutFixture) bool {
 		f.patch(f.key("prod"), `{"pool":900}`)
@@ -238,16 +239,64 @@ func TestPreviewOfPairKeepsEachFileUnderItsName(t *testing.T) {
 	got := f.want("rollout start pay prod --dry-run -o json", "", 0, "").out
 	for _, want := range []string{
 		`{"key":"application-prod.yaml","change":"modified","fields":[{"field":"/pool","before":16,"after":20}]}`,
-		`{"key":"application.yaml","change":"modified","fields":[{"field":"/pool","before":4,"after":9}],"marks":[` +
-			`{"channel":"prod","kind":"paired","key":"prod/application-prod.yaml","fields":["/pool"]}`,
+		`{"key":"application.yaml","change":"modified","fields":[{"field":"/pool","before":4,"after":9}],`,
+		`"override":{"key":"prod/application-prod.yaml","fields":["/pool"]}}`,
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("rollout start --dry-run = %s, want %s", got, want)
 		}
 	}
+	if strings.Contains(got, `"channel":"prod"`) {
+		t.Errorf("rollout start --dry-run = %s, want marks only for other channels", got)
+	}
 	// The fields of a sensitive overlay stay hidden.
 	f.want("access set pay -", `{"sensitive":["prod/"]}`, 0, "")
 	f.want("rollout start pay prod --dry-run --admin", "", 0, "also reads prod/application-prod.yaml\n")
+}
+
+func TestDiffOfPairKeepsRecordOfEachFile(t *testing.T) {
+	f := newLayoutFixture(t, layouts["Spring"])
+	f.want("put pay staging/application.yaml -", "pool: 5", 0, "")
+	got := f.want("diff pay --from-layer prod/ --to-layer staging/ -o json", "", 0, "").out
+	for _, want := range []string{
+		`{"key":"application-prod.yaml","change":"deleted"`,
+		`{"key":"application-staging.yaml","change":"created"`,
+		`{"key":"application.yaml","change":"modified","fields":[{"field":"/pool","before":4,"after":5}],"pair":` +
+			`{"base":"application.yaml","overlays":["application-prod.yaml","application-staging.yaml"],"difference":` +
+			`{"key":"application.yaml","change":"modified","fields":[{"field":"/pool","before":16,"after":32}`,
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("diff = %s, want %s", got, want)
+		}
+	}
+}
+
+func TestDiffNotesDifferenceThatOverlaysOverride(t *testing.T) {
+	f := newLayoutFixture(t, layouts[".NET"])
+	const line = "diff pay --from-layer prod/ --to-layer staging/"
+	f.want("put pay prod/appsettings.json -", `{"Hosts":["a","b"]}`, 0, "")
+	f.want("put pay staging/appsettings.json -", `{"Hosts":["a","z"]}`, 0, "")
+	if f.says(line, "", "also differs") {
+		t.Error("diff notes an overridden difference, although no overlay has the field")
+	}
+	f.patch(f.key("prod"), `{"Hosts":["c"]}`)
+	f.patch(f.key("staging"), `{"Hosts":["c"]}`)
+	f.want(line, "", 0, `itself also differs in "/Hosts`)
+}
+
+func TestPlainWriteDoesNotSearchForBaseOfPair(t *testing.T) {
+	f := newLayoutFixture(t, layouts["Spring"])
+	request, err := http.NewRequest(http.MethodPut, f.server.URL+"/v1/kv/pay/prod/application.prod.yaml",
+		strings.NewReader("[1]"))
+	f.check(err)
+	request.Header.Set("Content-Type", "application/yaml")
+	response, err := http.DefaultClient.Do(request)
+	f.check(err)
+	defer response.Body.Close()
+	if warning := response.Header.Get("Conclave-Warning"); response.StatusCode >= 300 || warning != "" {
+		t.Errorf("PUT = %s with the warning %q, want success without one", response.Status, warning)
+	}
+	f.want("put pay "+f.key("prod")+" -", "[1]", 0, "is a list, but overrides an object")
 }
 
 func TestDiffComparesUnmergeablePairByName(t *testing.T) {

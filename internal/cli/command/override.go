@@ -13,9 +13,9 @@ import (
 // those fields, and doesn't omit them: a reader of only the base's name gets them, and .NET merges a list by index.
 type Override struct {
 	// Key is the overlay.
-	Key string
+	Key string `json:"key"`
 	// Fields are JSON pointers. The list is empty if a source is sensitive.
-	Fields []string
+	Fields []string `json:"fields,omitempty"`
 }
 
 func (o *Override) String() string {

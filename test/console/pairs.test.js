@@ -152,3 +152,34 @@ test('with a member that predates pairs, the page says so and lists each file', 
   await see(page, 'because the member is too old');
   assert.equal(await page.locator('tr.file').count(), 3);
 });
+
+test('a busy member leaves the pairs unknown, so no page claims what readers get', async (t) => {
+  await deploy('busy', LAYOUTS.spring);
+  const page = await open(t, browser, `${cluster.url}/console/`, { failedRequests: /429/ });
+  await page.route('**/v1/pairs/**', (route) => route.fulfill({
+    status: 429, contentType: 'application/problem+json', json: { status: 429, title: 'Busy', detail: 'Retry later.' },
+  }));
+  await go(page, '#/effective/busy/production/');
+  await see(page, 'because the member is too old or busy');
+
+  await commit(cluster, 'busy', { 'base/application.yaml': yaml({ pool: 9, retries: 7 }) });
+  await go(page, '#/keys/busy/base/application.yaml');
+  await see(page, 'differs from what is stored');
+  assert.equal(await page.locator('.running').count(), 0);
+});
+
+test('a third layer gets the name of the overlay, and a file that the overlay overrides gets a warning', async (t) => {
+  await deploy('regions', LAYOUTS.spring, { 'eu/region': 'eu' });
+  const layers = 'env=base/,staging/&env=base/,production/,eu/';
+  const page = await open(t, browser, `${cluster.url}/console/#/environments/regions/?${layers}`);
+  await click(page, 'Promote pool of application.yaml to eu');
+  await openTray(page);
+  await publish(page);
+  assert.equal((await entry(cluster, 'regions/eu/application-production.yaml')).text, yaml({ pool: 32 }));
+
+  await commit(cluster, 'regions', { 'eu/application.yaml': yaml({ pool: 3 }), 'eu/application-production.yaml': null });
+  const warning = 'This page shows eu/application.yaml over production/application-production.yaml';
+  await see(page, warning);
+  await go(page, `#/effective/regions/eu/?${layers}&key=application.yaml`);
+  await page.locator('p').getByText(warning).waitFor();
+});

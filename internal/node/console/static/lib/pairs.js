@@ -8,13 +8,35 @@ import { parametersOf } from './render.js';
 
 /**
  * A file with its paired overlays. A render of `names` under `profile` merges `keys`. The base's name comes first.
+ * `keys` has the framework's order: by name, and then by layer.
  * @typedef {{names: string[], keys: string[], profile?: string}} Pair
  */
 /** A pair, and the environment that has it. @typedef {Pair & {stack: Stack}} StackPair */
 
 /**
- * Returns the pairs of an environment, or undefined if they are unknown: the member predates the route (404), the
- * release doesn't hold the layers (400 or 404), or the layers have too many keys (413).
+ * The statuses that leave the pairs unknown: the member predates the route (404), the release doesn't hold the layers
+ * (400 or 404), the layers have too many keys (413), or the member is busy (429 or 503).
+ */
+const UNKNOWN_STATUSES = [400, 404, 413, 429, 503];
+
+export const UNKNOWN_PAIRS = 'Files that are named for their layer, such as app-prod.yaml, are not merged into their '
+  + 'base here, because the member is too old or busy, or the layers have too many keys.';
+
+/**
+ * Returns a warning if a render merges a pair in another order than its framework does, or else ''. A render goes by
+ * layer, so it prefers eu/application.yaml to the earlier prod/application-prod.yaml.
+ * @param {Pair} pair @param {Stack} layers
+ */
+export function orderWarning({ keys }, layers) {
+  const positions = keys.map((key) => layers.findIndex((layer) => key.startsWith(layer)));
+  const at = positions.findIndex((position, i) => position < positions[i - 1]);
+  if (at < 0) return '';
+  return `This page shows ${keys[at - 1]} over ${keys[at]}, but the program's framework prefers the latter. `
+    + 'Move the fields that both set into files of one name.';
+}
+
+/**
+ * Returns the pairs of an environment, or undefined if they are unknown.
  * @param {string} namespace @param {Stack} layers @param {string} [release]
  * @returns {Promise<Pair[] | undefined>}
  */
@@ -22,7 +44,7 @@ export async function readPairs(namespace, layers, release) {
   if (layers.length < 2) return [];
   const query = new URLSearchParams(parametersOf({ namespace, layers, keys: [], release }));
   return get(`pairs/${namespace}?${query}`)
-    .then(({ pairs }) => pairs, (error) => ([400, 404, 413].includes(error.status) ? undefined : Promise.reject(error)));
+    .then(({ pairs }) => pairs, (error) => (UNKNOWN_STATUSES.includes(error.status) ? undefined : Promise.reject(error)));
 }
 
 /**

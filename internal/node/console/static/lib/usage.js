@@ -135,8 +135,8 @@ export async function readersGetReleasedValue({ namespace, signal }, { usages, h
   }
   // An overlay that is named for its layer overrides the key too.
   for (const { layers } of usages.filter((usage) => sourcesOf(usage, key).length > 0)) {
-    const pairs = await readPairs(namespace, layers, release) ?? [];
-    if (pairs.some(({ keys }) => keys.slice(0, -1).includes(key))) return false;
+    const pairs = await readPairs(namespace, layers, release);
+    if (!pairs || pairs.some(({ keys }) => keys.slice(0, -1).includes(key))) return false;
   }
   return true;
 }

@@ -6,7 +6,7 @@ import { watchChanges } from '../lib/follow.js';
 import { get } from '../lib/http.js';
 import { findEnvironments, fitColumns, ownLayer, rootOf, stacksOf } from '../lib/layers.js';
 import { syntaxOf } from '../lib/outline.js';
-import { readPairs } from '../lib/pairs.js';
+import { orderWarning, readPairs, UNKNOWN_PAIRS } from '../lib/pairs.js';
 import { containsPath } from '../lib/releases.js';
 import { commandsFor } from '../lib/render.js';
 import { scopes } from '../lib/rights.js';
@@ -17,7 +17,7 @@ import { copyText } from '../ui/copy.js';
 import { icon } from '../ui/icons.js';
 import { liveView } from '../ui/live.js';
 import { revealOnClick } from '../ui/mask.js';
-import { bidiText, button, field } from '../ui/parts.js';
+import { bidiText, button, field, warningNotices } from '../ui/parts.js';
 import { documentCard, servedDocumentDiffs } from './effective-document.js';
 import { layerName, layersButton, layersLink } from './layers.js';
 /** @import {Stack} from '../lib/layers.js' */
@@ -59,7 +59,7 @@ export function effectiveView(context) {
  * @property {Stack} layers this environment, which is one of `stacks`
  * @property {string[]} emptyLayers its layers without any key
  * @property {string[]} names its first keys, relative to their layers, without the paired overlays
- * @property {Pair[]} pairs its files that have an overlay with another name
+ * @property {Pair[] | undefined} pairs its files that have an overlay with another name, unless they are unknown
  */
 
 /** @param {Context} context @returns {Promise<Environment>} */
@@ -85,8 +85,8 @@ async function readEnvironment(context) {
     return entries.map(({ key }) => key.slice(prefix.length));
   }));
   const emptyLayers = layers.filter((_, i) => namesByLayer[i].length === 0);
-  const pairs = await readPairs(namespace, layers) ?? [];
-  const overlays = new Set(pairs.flatMap((pair) => pair.names.slice(1)));
+  const pairs = await readPairs(namespace, layers);
+  const overlays = new Set(pairs?.flatMap((pair) => pair.names.slice(1)));
   const names = [...new Set(namesByLayer.flat())].filter((name) => !overlays.has(name)).sort();
   return { root, stacks, layers, emptyLayers, names, pairs };
 }
@@ -97,8 +97,10 @@ function page(context, environment) {
   const { root, stacks, layers, emptyLayers } = environment;
   const chosen = chooseRequest(context, environment);
   // The URL names only the base of a pair, so that it stays valid for another environment.
-  const pair = environment.pairs.find(({ names }) => names[0] === chosen.keys.join());
+  const pair = environment.pairs?.find(({ names }) => names[0] === chosen.keys.join());
   const request = pair ? { ...chosen, keys: pair.names, profile: chosen.profile ?? pair.profile } : chosen;
+  let pairWarning = pair ? orderWarning(pair, layers) : '';
+  if (!environment.pairs) pairWarning = UNKNOWN_PAIRS;
   const file = fileName(request.keys[0] ?? 'config', request.format);
   refill(actions, layersButton('effective', namespace, root, stacks.filter((stack) => ownLayer(stack))));
   queueMicrotask(restoreFocus);
@@ -120,6 +122,7 @@ function page(context, environment) {
   watchChanges(signal); // The workspace's watch reports only key changes.
   return [
     controls(context, environment, chosen),
+    ...warningNotices(pairWarning ? [pairWarning] : []),
     readsSensitiveKeys(request)
       ? h('div', { class: 'card' }, revealOnClick('the document', () => drawDocuments({ revealed: true })))
       : drawDocuments({ revealed: false }),
@@ -172,7 +175,7 @@ function readsSensitiveKeys({ namespace, layers, keys }) {
  * Draws the choices of environment, file, format and profile. Each choice navigates to a new URL.
  * @param {Context} context @param {Environment} environment @param {RenderRequest} request
  */
-function controls({ namespace, query }, { root, stacks, layers, names, pairs }, { keys, format, profile }) {
+function controls({ namespace, query }, { root, stacks, layers, names, pairs = [] }, { keys, format, profile }) {
   /** @type {URLWith} */
   function urlWith(change) {
     const options = { of: ownLayer(layers), key: keys, format: query.get('format') ?? undefined, profile, ...change };

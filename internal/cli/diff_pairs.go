@@ -92,8 +92,8 @@ func noteOverriddenDifferences(env *command.Env, comparer *filepatch.Comparer, n
 		return
 	}
 	where := ""
-	isSensitive := slices.ContainsFunc(slices.Concat(before, after), func(p document.Part) bool { return env.Hides(p.Key) })
-	if !isSensitive && fields[0] != "" {
+	isSensitive := func(part document.Part) bool { return env.Hides(part.Key) }
+	if !slices.ContainsFunc(slices.Concat(before, after), isSensitive) && fields[0] != "" {
 		where = " in " + listFields(fields)
 	}
 	env.Notef("%q itself also differs%s, which its overlays override; --output json shows each file alone", name, where)

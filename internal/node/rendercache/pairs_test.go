@@ -3,6 +3,7 @@ package rendercache
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,8 +23,9 @@ func validateOverlays(t *testing.T, schemaText string, reserveErr error, overlay
 	}
 	base, prod := document.Layer{Prefix: "base/"}, document.Layer{Prefix: "prod/"}
 	for i, overlay := range overlays {
-		base.Parts = append(base.Parts, document.Part{Key: fmt.Sprintf("base/f%03d.yaml", i), Value: []byte("pool: 1")})
-		prod.Parts = append(prod.Parts, document.Part{Key: fmt.Sprintf("prod/f%03d.prod.yaml", i), Value: []byte(overlay)})
+		name := fmt.Sprintf("f%03d", i)
+		base.Parts = append(base.Parts, document.Part{Key: "base/" + name + ".yaml", Value: []byte("pool: 1")})
+		prod.Parts = append(prod.Parts, document.Part{Key: "prod/" + name + ".prod.yaml", Value: []byte(overlay)})
 	}
 	doc := &Document{key: Key{Format: document.Tree, Layers: "base/" + LayerSeparator + "prod/"}}
 	return doc.validatePairs(&document.Workspace{
@@ -36,6 +38,7 @@ func TestValidatePairs(t *testing.T) {
 	const encrypted = "pool: ENC[AES256_GCM,data:ab,iv:abcd,tag:abcd,type:int]\n" +
 		"sops:\n    mac: ENC[AES256_GCM,data:abcd,iv:abcd,tag:abcd,type:str]\n    version: 3.8.1\n"
 	large := "text: " + strings.Repeat("x", maxValidatedPairBytes/2)
+	tooMany := slices.Repeat([]string{"{}"}, maxValidatedPairs+1)
 	for name, test := range map[string]struct {
 		overlays []string
 		want     string
@@ -46,7 +49,7 @@ func TestValidatePairs(t *testing.T) {
 		"encrypted":        {[]string{encrypted}, ""},
 		"too large":        {[]string{large, large}, `"base/f001.yaml" was not checked`},
 		"after large pair": {[]string{large + large, "pool: x"}, `"base/f001.yaml" breaks its schema`},
-		"too many":         {strings.Fields(strings.Repeat("{} ", maxValidatedPairs+1)), `"base/f100.yaml" was not checked`},
+		"too many":         {tooMany, `"base/f100.yaml" was not checked`},
 	} {
 		got, err := validateOverlays(t, poolSchema, nil, test.overlays...)
 		if err != nil || !strings.Contains(got, test.want) || (got == "") != (test.want == "") {
@@ -77,7 +80,7 @@ func TestPairsShareOneBudgetOfSteps(t *testing.T) {
 	if got, err := validateOverlays(t, schema, nil, "pool: 2"); got != "" || err != nil {
 		t.Errorf("validatePairs of one pair = %q, %v; want no warning", got, err)
 	}
-	got, err := validateOverlays(t, schema, nil, strings.Fields(strings.Repeat("{} ", maxValidatedPairs))...)
+	got, err := validateOverlays(t, schema, nil, slices.Repeat([]string{"{}"}, maxValidatedPairs)...)
 	if err != nil || !strings.Contains(got, notChecked) {
 		t.Errorf("validatePairs of %d pairs = %q, %v; want %q", maxValidatedPairs, got, err, notChecked)
 	}

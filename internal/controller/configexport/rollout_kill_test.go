@@ -62,6 +62,7 @@ func stumblingImage(s *fixture) {
 	s.run(90 * time.Second)
 }
 
+// With maxUnavailable 1 and the default surge, the update starts two pods at once.
 func noRoom(s *fixture) {
 	s.full = true
 	s.deployment().Spec.Strategy.RollingUpdate = &appsv1.RollingUpdateDeployment{MaxUnavailable: new(intstr.FromInt32(1))}

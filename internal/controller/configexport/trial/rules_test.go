@@ -210,7 +210,7 @@ func TestDecideUpdate(t *testing.T) {
 	rolledBack := func(s *fixture) { s.workload().Links["web"] = Link{Undone: true} }
 	slow := func(int) Pod { return Pod{Started: at(-100), Ready: true, Since: at(-80)} }
 	evicted := func(int) Pod { return Pod{Ended: "was evicted"} }
-	worker, quitter := good.exits(60, 0, 1, true), good.exits(59, 0, 1, true)
+	quitter := good.exits(60, 0, 1, true)
 	refused := func(s *fixture) { s.workload().Blocked = Refusal("a policy denies it") }
 	failsOnBoth := func(s *fixture) {
 		s.own, s.updated = []podTimeline{dead}, []podTimeline{dead, dead, dead}
@@ -233,9 +233,8 @@ func TestDecideUpdate(t *testing.T) {
 			steps{updated(good, good, good.diesAt(20)), until(21), updated(good.diesAt(25)), until(25)}, "phase=Rejected"},
 		{"a pod may fail for under 30 s", steps{one(good.diesAt(20)), until(49)}, "phase=Updated"},
 		{"then that is a second failure", steps{one(good.diesAt(20)), until(50)}, "phase=Rejected"},
-		{"exits with 0 after a bake are by design", steps{updated(worker, worker, worker), until(80)}, "state=accepted"},
-		{"but not before", steps{updated(quitter, quitter, quitter), until(80)}, "phase=Rejected"},
-		{"nor beside an old pod that keeps running", steps{updated(worker, worker), remaining(healthy), until(80)},
+		{"a server must not begin to exit with 0", steps{updated(quitter, quitter, quitter), until(80)}, "phase=Rejected"},
+		{"nor beside an old pod that keeps running", steps{updated(quitter, quitter), remaining(healthy), until(80)},
 			"phase=Rejected"},
 		{"an eviction counts once", steps{updated(evicted, good, good, good), until(100)}, "state=accepted"},
 		{"the tolerance covers whole pods", steps{oneDown, tolerant, one(good.diesAt(20)), until(200)}, "state=accepted"},

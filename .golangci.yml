@@ -74,7 +74,7 @@ linters:
     generated: strict
     rules:
       # Main packages may print and exit. So may tests, because some run as a child process.
-      - {path: ^cmd/|^examples/|^test/(e2e/writer|figures|gray|tier/runner)/main\.go$|_test\.go$, linters: [forbidigo], text: "main|randomness"}
+      - {path: ^cmd/|^examples/|^test/(e2e/writer|figures|gray|harness/solonode/serve|tier/runner)/main\.go$|_test\.go$, linters: [forbidigo], text: "main|randomness"}
       - {path: ^test/harness/bubble/, linters: [forbidigo]}
       # A test may ignore irrelevant bodies and errors, and may compare errors exactly.
       - {path: _test\.go$, linters: [bodyclose, errcheck, errorlint]}
@@ -82,6 +82,8 @@ linters:
       - {linters: [errorlint], source: io\.EOF}
       # In a test, 404 is clearer than http.StatusNotFound.
       - {path: _test\.go$, linters: [staticcheck], text: ST1013}
+      # Package age deprecates X25519 keys, but users' backups and RaftClusters have them.
+      - {linters: [staticcheck], text: 'SA1019: filippo\.io/age\.(GenerateX25519Identity|ParseRecipients) '}
       # A constant or sentinel may be explained as "StateRunning: the node takes part".
       - {linters: [revive], text: comment on exported (const|var) .* should be of the form}
     # Use no preset, so that exported names still need doc comments.

@@ -12,7 +12,7 @@ import (
 // Each environment has another name for an overlay that is named for its layer, such as prod/application-prod.yaml. So
 // a diff of two environments also compares each base with its paired overlays merged into it.
 
-// pairedDifference is the difference of one file, with that of the pair to which the file belongs.
+// pairedDifference is the difference of one file. If the file belongs to a pair, Pair compares the pair's merges.
 type pairedDifference struct {
 	*command.MergedDifference
 	Pair *comparedPair `json:"pair,omitempty"`

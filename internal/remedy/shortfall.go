@@ -10,12 +10,12 @@ const (
 	shortfallFormat = shortfallStart + "%d more bytes, and deleting the operator's unused releases would free %d"
 )
 
-// Shortfall ends a node's refusal of a rollout whose release exceeds a quota. The operator reads it, so its text
-// must not change.
+// Shortfall says by how much a rollout's release exceeds a quota. A node appends it to the error's detail, and the
+// operator parses it, so its text must not change.
 type Shortfall struct {
-	// MissingBytes is what the quota lacks for the release.
+	// MissingBytes is the number of bytes by which the release exceeds the quota.
 	MissingBytes int64
-	// UnusedBytes is what deleting all releases would free that the operator has generated, and no channel uses.
+	// UnusedBytes is the number of bytes freed by deleting all operator-generated releases that no channel uses.
 	UnusedBytes int64
 }
 

@@ -11,7 +11,8 @@ const (
 	// compactPageType is the media type of a page with lengths and raw bytes, which takes a fraction of JSON's time to
 	// decode. internal/node/httpapi/routes_keys_compact.go defines the format.
 	compactPageType = "application/vnd.conclave.page.v1"
-	// acceptedPageTypes also names JSON, because nodes up to 0.10.0 send nothing else.
+	// acceptedPageTypes is the Accept header of a list request. It includes JSON, because nodes up to 0.10.0 send only
+	// JSON.
 	acceptedPageTypes = compactPageType + ", application/json;q=0.9"
 	// compactEntryBytesMin is the size of an entry whose six fields have one byte each.
 	compactEntryBytesMin = 6
@@ -86,8 +87,8 @@ func (r *compactReader) number() uint64 {
 	return n
 }
 
-// count reads the number of the items that follow. It fails unless the rest has room for them, so that a corrupt
-// count can't cause a huge allocation.
+// count reads the number of items that follow. It fails if the remaining input is too short for that many items, so
+// that a corrupt count can't cause a huge allocation.
 func (r *compactReader) count(itemBytesMin int) int {
 	n := r.number()
 	if n > uint64(len(r.rest)/itemBytesMin) {

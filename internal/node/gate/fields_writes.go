@@ -115,7 +115,7 @@ func (c *Call) findFields(ctx context.Context, view *config.View, txn config.Txn
 	var fields []config.Finding
 	for _, warning := range warnings {
 		finding := config.Finding{Kind: FindingField, Warning: true, Key: warning.cause}
-		// An editor shows a finding at its key and line, so that key must be one that the transaction changes.
+		// An editor shows a finding at its key and line, so finding.Key must be a key that the transaction changes.
 		if warning.Key == warning.cause {
 			finding.Line, finding.Message = warning.Line, warning.Text
 		} else {
@@ -129,7 +129,7 @@ func (c *Call) findFields(ctx context.Context, view *config.View, txn config.Txn
 			fields = append(fields, finding)
 		}
 	}
-	// Field warnings get only the room that is left, and don't set More, which scripts read.
+	// Add field warnings only up to MaxFindings. Dropping the rest doesn't set found.More, because scripts read it.
 	room := config.MaxFindings - len(found.Findings)
 	if len(fields) > room && room > 0 {
 		fields[room-1] = config.Finding{Kind: FindingField, Warning: true, Key: fields[room-1].Key,

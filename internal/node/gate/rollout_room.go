@@ -90,8 +90,9 @@ func (c *Call) deleteReleases(ctx context.Context, releases []*config.Release) e
 	return nil
 }
 
-// measureShortfall returns what the quotas lack for a release once the surplus is gone, and what the operator could
-// free. The operator can't work that out: releases share versions, and a resource may not read the quotas' usage.
+// measureShortfall returns by how many bytes the next release exceeds a quota once the surplus releases are deleted,
+// and how many bytes the operator could free. The operator can't compute these numbers: releases share versions, and a
+// ConfigChannel may lack the permission to read the quotas' usage.
 func (c *Call) measureShortfall(
 	ctx context.Context, next config.MakeRelease, surplus []*config.Release,
 ) (remedy.Shortfall, error) {

@@ -24,8 +24,8 @@ const (
 	// maxHold is how long a member that is stale without a break keeps its clients, if a peer is steady or only its
 	// peers have a leader.
 	maxHold = 10 * time.Second
-	// maxStarvedAge is the staleness up to which a starved member keeps its clients beside starved peers that are
-	// current. Such a member falls up to about 12 s behind, and catches up again. Beyond the limit, it may have a
+	// maxStarvedAge is the staleness up to which a member that lacks CPU keeps its clients, if its up-to-date peers
+	// lack CPU too. Such a member falls up to about 12 s behind, and catches up again. Beyond the limit, it may have a
 	// second fault, such as a hung disk.
 	maxStarvedAge = 20 * time.Second
 	// quorumLostAfter is how long a member sends clients away without a current peer before it assumes a lost
@@ -133,8 +133,9 @@ func decideStale(s state, o observation) state {
 	return s
 }
 
-// stalePhase returns the next phase of a stale member. A hold needs the peers' word that they are slow. Their
-// silence isn't enough: a member behind a slow or one-way link hears its leader, but its probes fail.
+// stalePhase returns the next phase of a stale member. Holding requires that the peers report being slow. Unanswered
+// probes aren't enough: a member behind a slow or one-way link still receives its leader's messages, but its probes
+// fail even if the peers are healthy.
 func stalePhase(s state, o observation) Phase {
 	peerKeepsUp := o.peerSteady && o.now.Sub(s.staleSince) >= maxHold
 	// A peer that is still starting, or runs 0.6.0, doesn't say whether the leader is steady.

@@ -27,7 +27,8 @@ type Releases struct {
 	Exports  []v1.ConfigExport
 	// LacksSharedBytes is set if a quota is full, and the store's releases share the versions of keys.
 	LacksSharedBytes bool
-	// Shortfall is what the store's refusal says that a quota lacks, or the zero value.
+	// Shortfall says by how much the new release exceeds a quota. It comes from the store's error, and is the zero
+	// value if the error doesn't say.
 	Shortfall remedy.Shortfall
 }
 
@@ -61,8 +62,9 @@ func (r *Releases) Droppable() []store.Release {
 	return r.oldestGeneration(generated)
 }
 
-// mostFreedBy returns how many bytes the deletion of all candidates frees at most. The store's figure is exact, unless
-// it includes releases that exports read. The candidates' sizes are exact, unless releases share versions.
+// mostFreedBy returns an upper bound on the bytes that deleting all candidates frees. It takes the smaller of two
+// estimates. The store's UnusedBytes is too high if it includes releases that exports read. The sum of the candidates'
+// sizes is too high if releases share versions.
 func (r *Releases) mostFreedBy(candidates []store.Release) int64 {
 	var sizes int64
 	for _, release := range candidates {

@@ -6,8 +6,8 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// An export remembers what became of its recent contents, so that a rollback to working values needs no bake, and a
-// return to failed values gets one. status.delivery, called the record here, has three lists of digests, newest first:
+// An export records the outcome of its recent contents, so that a rollback to working values skips the bake, and a
+// return to failed values must bake. status.delivery, called the record here, has three lists of digests, newest first:
 //
 //	Proven     The content was delivered, so pods have worked with it.
 //	Unproven   The content was withdrawn, or its bake began and hasn't passed.
@@ -19,7 +19,8 @@ import (
 // maxRemembered limits the length of each list.
 const maxRemembered = 5
 
-// Recorded returns a copy of an export's status.delivery, or derives one if the status has none.
+// Recorded returns a copy of an export's status.delivery. If that field is unset, it derives a record from the rest of
+// the status.
 func Recorded(status *v1.ConfigExportStatus) *v1.ExportDelivery {
 	if status.Delivery != nil {
 		return status.Delivery.DeepCopy()
@@ -69,8 +70,9 @@ func RecordSeed(record *v1.ExportDelivery, seed Seed) {
 		record.Bake = &v1.ExportBake{Digest: seed.Digest}
 		markUnproven(record, seed.Digest)
 	}
-	// record.Digest is the content that the pods were seen running. Without it, Judge waits for all workloads to replace
-	// their pods. A whole bake needs that even for the same content, because its time must not run on the old pods.
+	// record.Digest is the content that the pods were seen running. Clearing it makes Judge wait until all workloads
+	// have replaced their pods. A whole bake needs that even for the same content, because the old pods' running time
+	// must not count towards the bake.
 	if needsWholeBake || seed.PodsMayDiffer || seed.Digest != record.Digest {
 		record.Digest = ""
 	}

@@ -48,8 +48,8 @@ export async function readPairs(namespace, layers, release) {
 }
 
 /**
- * Returns the stored pairs of some environments. Those of the served releases follow, because readers may still run an
- * overlay that was deleted. `areKnown` is false if a stored pair may be missing.
+ * Returns the stored pairs of some environments, followed by the pairs in the served releases, because readers may
+ * still use an overlay that was deleted. `areKnown` is false if a stored pair may be missing.
  * @param {string} namespace @param {Stack[]} stacks @param {Served[]} releases
  */
 export async function readAllPairs(namespace, stacks, releases) {

@@ -183,3 +183,18 @@ test('a third layer gets the name of the overlay, and a file that the overlay ov
   await go(page, `#/effective/regions/eu/?${layers}&key=application.yaml`);
   await page.locator('p').getByText(warning).waitFor();
 });
+
+test('a commit between the reads of the pairs and the keys still shows', async (t) => {
+  await deploy('raced', LAYOUTS.spring, { 'eu/region': 'eu' });
+  const page = await open(t, browser, `${cluster.url}/console/`);
+  let raced;
+  await page.route(/\/v1\/pairs\/.*eu(?!.*release)/, async (route) => {
+    const response = await route.fetch();
+    raced ??= commit(cluster, 'raced', { 'eu/application.yaml': yaml({ pool: 3 }) });
+    await raced;
+    await route.fulfill({ response });
+  });
+  await go(page, '#/environments/raced/?env=base/,staging/&env=base/,production/,eu/');
+  await see(page, 'This page shows eu/application.yaml over production/application-production.yaml');
+  await page.unrouteAll({ behavior: 'ignoreErrors' });
+});

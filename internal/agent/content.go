@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/layered"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -129,7 +130,7 @@ func (a *Agent) warnOfUnusedNames(doc *client.Copy) {
 	if readsRelease && len(coverage.Files) > 0 {
 		coverage.Counts = nil // Only the node knows whether a release's layer has other files.
 	}
-	for _, warning := range coverage.Warnings() {
+	for _, warning := range layered.CoverageWarnings(coverage) {
 		a.Warn(warning)
 	}
 }

@@ -70,6 +70,20 @@ func TestAMistypedOverlayIsLoggedOnce(t *testing.T) {
 	}
 }
 
+func TestAnOverlayWithoutItsBaseIsLogged(t *testing.T) {
+	render := client.RenderOptions{Prefix: "base/", Overlays: client.Overlay("prod/"), Keys: client.Keys("app-prod.json")}
+	a, err := build(Options{To: t.TempDir() + "/out", Render: render})
+	must(t, err)
+	var log strings.Builder
+	a.log = slog.New(slog.NewTextHandler(&log, nil))
+	must(t, a.receive(t.Context(), readResult{document: &client.Copy{
+		Source: a.copies.source, Document: []byte(`{"a":1}`), Keys: []int{0, 1}, Sources: []string{"prod/app-prod.json"},
+	}}))
+	if got := log.String(); !strings.Contains(got, "add the file that it overrides") || strings.Contains(got, "spelling") {
+		t.Errorf("want only the advice to add the base:\n%s", got)
+	}
+}
+
 func TestAMissingCopyNamesWhatSelectsIt(t *testing.T) {
 	dir := t.TempDir()
 	a, err := build(Options{To: dir + "/out", Copy: dir})

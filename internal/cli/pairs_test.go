@@ -138,6 +138,14 @@ var pairingPlaces = map[string]struct {
 		f.check(os.Rename("config/"+f.base, "config/"+f.baseLayer+"/renamed.txt"))
 		return f.says("check pay config --prune", "", fmt.Sprintf("prod would get only the values of %q", f.key("prod")))
 	}},
+	"check: renamed overlay": {false, func(f *layoutFixture) bool {
+		f.check(os.Rename("config/"+f.key("prod"), "config/prod/renamed.yaml"))
+		return f.says("check pay config --prune --strict", "", fmt.Sprintf("deleted and %q stays", f.base))
+	}},
+	"check: renamed base": {false, func(f *layoutFixture) bool {
+		f.check(os.Rename("config/"+f.base, "config/"+f.baseLayer+"/renamed.txt"))
+		return f.says("check pay config --prune --strict", "", fmt.Sprintf("deleted and %q stays", f.key("prod")))
+	}},
 	"diff of two environments": {false, func(f *layoutFixture) bool {
 		want := `"overlays":["` + f.name("prod") + `","` + f.name("staging") + `"]`
 		const line = "diff pay --from-channel prod --to-channel staging"
@@ -314,5 +322,34 @@ func TestCheckAcceptsRenameThatKeepsThePair(t *testing.T) {
 	f.check(os.Rename("config/"+f.key("prod"), "config/prod/application-prod.yml"))
 	if f.says("check pay config --prune --strict", "", "only the values of") {
 		t.Error("check warns that prod loses its overrides, want no such warning")
+	}
+	if f.says("check pay config --prune --strict", "", "rename a file in all layers") {
+		t.Error("check warns of a rename in one layer, want no such warning")
+	}
+}
+
+func TestCheckTakesNoOverlayOfAnotherFileForARename(t *testing.T) {
+	f := newLayoutFixture(t, layouts["Spring"])
+	f.write("base/log.yaml", "level", 1)
+	f.write("base/db.yaml", "port", 1)
+	f.write("prod/log.yaml", "level", 2)
+	f.want("import pay config", "", 0, "")
+	f.check(os.Remove("config/prod/log.yaml"))
+	f.write("prod/db-prod.yaml", "port", 2)
+	f.want("check pay config --prune --strict", "", 0, `only the values of "base/log.yaml"`)
+	// Readers of log.yaml lose prod's values, although the new name forms a pair.
+	f.write("prod/log-prod.yaml", "level", 2)
+	f.want("check pay config --prune --strict", "", exitUsage, "config/prod/log-prod.yaml is new")
+}
+
+func TestLiveRenderOfOnlyAnOverlayAdvisesAddingTheBase(t *testing.T) {
+	f := newLayoutFixture(t, layouts["Spring"])
+	const advice = "add the file that it overrides as the first key"
+	_, warnings := f.get("/v1/render/pay?prefix=base/&overlay=prod/&key=" + f.name("prod"))
+	got := f.want("render pay --prefix base/ --overlay prod/ --key "+f.name("prod"), "", 0, "")
+	for _, text := range []string{warnings, got.err} {
+		if strings.Count(text, advice) != 1 || strings.Contains(text, "spelling") || strings.Contains(text, f.baseName) {
+			t.Errorf("the render warns %q, want only %q, without the base's name", text, advice)
+		}
 	}
 }

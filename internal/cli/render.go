@@ -14,6 +14,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/agent"
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/format/layered"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -236,7 +237,7 @@ func warnUnusedSources(env *command.Env, o client.RenderOptions, d *client.Docum
 	if o.Release != "" && len(coverage.Files) > 0 {
 		coverage.Counts = nil // Only the node knows whether a release's layer has other files.
 	}
-	for _, warning := range coverage.Warnings() {
+	for _, warning := range layered.CoverageWarnings(coverage) {
 		env.WarnOnce(warning)
 	}
 }

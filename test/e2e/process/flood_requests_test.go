@@ -133,7 +133,7 @@ func largestReads(before floodRevisions) []flood {
 		{route: "GET /v1/settings", target: "/v1/settings"},
 		{route: "GET /v1/settings/{namespace}", target: "/v1/settings/many"},
 		{route: "GET /v1/namespaces", target: "/v1/namespaces?limit=1000"},
-		{route: "GET /v1/pairs/{namespace}", target: "/v1/pairs/many?overlay={n}/", refusal: "reply_too_large overloaded"},
+		{route: "GET /v1/pairs/{namespace}", target: "/v1/pairs/many?prefix=0/&overlay=1/"},
 		{route: "GET /v1/usage", target: "/v1/usage?history=1"},
 		{route: "GET /v1/usage/{namespace}", target: "/v1/usage/many"},
 		{route: "GET /v1/purge/{namespace}", target: "/v1/purge/many"},

@@ -1,6 +1,7 @@
 package kubesim
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 
@@ -10,6 +11,10 @@ import (
 
 // BackOffReset is the length of a run, in seconds, after which the kubelet forgets a container's back-off.
 const BackOffReset = 600
+
+// resyncSeconds is how often the kubelet looks at a pod without an event. Until then, a container in its back-off has
+// the state Terminated, and not yet the reason CrashLoopBackOff.
+const resyncSeconds = 60
 
 // NextBackOff returns the seconds of back-off that follow an earlier back-off. A container's first restart has none.
 func NextBackOff(last int) int { return min(max(2*last, 10), 300) }
@@ -158,18 +163,19 @@ func terminate(c *corev1.ContainerStatus, code int32, now time.Time) {
 // start starts a container once its back-off has passed. A real kubelet remembers the next back-off in memory, and
 // this one in the container's ID.
 func (k Kubelet) start(pod *corev1.Pod, spec *corev1.Container, c *corev1.ContainerStatus, now time.Time) {
-	if c.State.Terminated != nil {
-		c.LastTerminationState = c.State
-		c.State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
-	}
-	last := c.LastTerminationState.Terminated
+	last := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
 	nextBackOff := 0
 	if last != nil {
 		backOff, _ := strconv.Atoi(c.ContainerID)
 		if secondsSince(last.StartedAt, last.FinishedAt.Time) > BackOffReset {
 			backOff = 0
 		}
-		if secondsSince(last.FinishedAt, now) < backOff {
+		waited := secondsSince(last.FinishedAt, now)
+		if waited >= min(backOff, resyncSeconds) {
+			c.LastTerminationState = corev1.ContainerState{Terminated: last}
+			c.State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
+		}
+		if waited < backOff {
 			return
 		}
 		nextBackOff = NextBackOff(backOff)

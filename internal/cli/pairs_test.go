@@ -353,3 +353,12 @@ func TestLiveRenderOfOnlyAnOverlayAdvisesAddingTheBase(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckWarnsIfAPairedOverlayStopsOverridingASection(t *testing.T) {
+	f := newLayoutFixture(t, layouts["Spring"])
+	f.write(f.base, "pool", 4, "db", map[string]any{"host": "test"})
+	f.write(f.key("prod"), "pool", 16, "db", map[string]any{"host": "live"})
+	f.want("import pay config", "", 0, "")
+	f.write(f.key("prod"), "pool", 16)
+	f.want("check pay config --strict", "", 0, "would stop overriding the section /db for channel prod")
+}

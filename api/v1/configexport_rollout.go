@@ -142,7 +142,8 @@ type ExportRolloutStatus struct {
 	// +listType=atomic
 	Habits []ExportHabit `json:"habits,omitempty"`
 
-	// pods has the history of up to 256 pods that run the candidate.
+	// pods has the history of up to 256 pods that run the candidate. In an update, it also has the startTime of each
+	// workload's oldest pod from before the update.
 	// +optional
 	// +listType=atomic
 	Pods []ExportPod `json:"pods,omitempty"`

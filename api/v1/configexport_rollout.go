@@ -142,8 +142,8 @@ type ExportRolloutStatus struct {
 	// +listType=atomic
 	Habits []ExportHabit `json:"habits,omitempty"`
 
-	// pods has the history of up to 256 pods that run the candidate. In an update, it also has the startTime of each
-	// workload's oldest pod from before the update.
+	// pods has the history of up to 256 pods that run the candidate. In an update, it also has an entry for each
+	// workload before the update: the hash of its pod template as the name, and its oldest pod's startTime.
 	// +optional
 	// +listType=atomic
 	Pods []ExportPod `json:"pods,omitempty"`

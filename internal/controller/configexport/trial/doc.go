@@ -115,7 +115,7 @@
 //	whether a failed trial rejects, and its cause  compareWithStable (only in Trial) and causeInTrial in try.go
 //	when a trial yields or is waived               mustYield and mayWaive in capacity.go
 //	how long a trial takes; what else must wait    requiredBake and bakeTrials in trial_bake.go
-//	what rejects an update; what delays its bake   decideUpdate and reportLastBake in update.go
+//	what rejects an update; what delays its bake   decideUpdate and reportLastBake in update.go; update_origin.go
 //	how content without a trial is watched         untried_bake.go
 //	which old pods are deleted; which pod is kept  stuck_pods.go, and planRollback in stable.go; keep.go
 //	when an edit is tried, delivered or retried    mayTryEdit, editOffer and retryIfDue in own.go

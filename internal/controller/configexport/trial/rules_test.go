@@ -210,6 +210,10 @@ func TestDecideUpdate(t *testing.T) {
 	rolledBack := func(s *fixture) { s.workload().Links["web"] = Link{Undone: true} }
 	slow := func(int) Pod { return Pod{Started: at(-100), Ready: true, Since: at(-80)} }
 	evicted := func(int) Pod { return Pod{Ended: "was evicted"} }
+	newImage := func(s *fixture) { s.workload().DeclaredTemplate = "other" }
+	placed := func(int) Pod { return Pod{Placed: at(0), Started: at(0), Since: at(0)} }
+	migrating := podTimeline(placed).loopsAt(10, 20).exits(30, 1, 3, true)
+	neverStarts := podTimeline(placed).diesAt(10)
 	quitter := good.exits(60, 0, 1, true)
 	refused := func(s *fixture) { s.workload().Blocked = Refusal("a policy denies it") }
 	failsOnBoth := func(s *fixture) {
@@ -240,6 +244,11 @@ func TestDecideUpdate(t *testing.T) {
 			steps{allOwn(readyFrom(-70)), updated(quitter, quitter), remaining(readyFrom(-70)), until(80)}, "phase=Rejected"},
 		{"nor beside an old pod that keeps running", steps{updated(quitter, quitter), remaining(healthy), until(80)},
 			"phase=Rejected"},
+		{"a new template may wait for its migration", steps{one(good), until(5), newImage, one(migrating), until(80)},
+			"state=accepted"},
+		{"an old template may not", steps{one(migrating), until(80)}, "phase=Rejected & cause=evidence"},
+		{"a broken new template proves nothing", steps{one(good), until(5), newImage, one(neverStarts), until(100)},
+			"phase=Rejected & cause=inconclusive"},
 		{"an eviction counts once", steps{updated(evicted, good, good, good), until(100)}, "state=accepted"},
 		{"the tolerance covers whole pods", steps{oneDown, tolerant, one(good.diesAt(20)), until(200)}, "state=accepted"},
 		{"but none that the minimum needs", steps{tolerant, one(good.diesAt(20)), until(50)}, "phase=Rejected"},

@@ -90,7 +90,7 @@ type candidate struct {
 // attempt holds the evidence from one run of the candidate through the trial and the update.
 type attempt struct {
 	// histories has the failures of the pods that run the candidate, most failures first. In an update, it also has
-	// each workload's oldest pod on the stable content (recordOldestStablePod).
+	// each workload's origin (update_origin.go).
 	histories []v1.ExportPod
 	// inconclusive names the trials that failed while their workloads didn't work either.
 	inconclusive []string

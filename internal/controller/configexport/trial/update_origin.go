@@ -1,0 +1,52 @@
+package trial
+
+import (
+	"slices"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+)
+
+// An update replaces the pods that show what a workload was like before. So the attempt keeps each workload's origin
+// among the pods' histories: Name is the hash of its pod template, and StartTime the last start of its oldest pod.
+
+func originOwner(w *Workload) string { return w.String() + " before the update" }
+
+// recordOrigin records w's origin. It is called when the update begins.
+func (d *decider) recordOrigin(w *Workload) {
+	origin := v1.ExportPod{Name: w.DeclaredTemplate, Owner: originOwner(w)}
+	pods := d.stablePods(w)
+	if len(pods) > 0 {
+		origin.StartTime = statusTime(d.now.Add(-longestRun(pods, d.now)))
+	}
+	d.recordHistories(origin.Owner, []trackedPod{{Pod: new(Pod), history: origin}})
+}
+
+// originOf returns w's origin, or nil. Operators up to 0.10.0 record no origin.
+func (d *decider) originOf(w *Workload) *v1.ExportPod {
+	histories := d.state.attempt.histories
+	i := slices.IndexFunc(histories, func(history v1.ExportPod) bool { return history.Owner == originOwner(w) })
+	if i < 0 || !d.state.phase.sharesCandidate() {
+		return nil
+	}
+	return &histories[i]
+}
+
+// hasNewTemplate reports whether w got another pod template during the update. No pod has run that template on the
+// stable content, so a failure may be the template's own.
+func (d *decider) hasNewTemplate(w *Workload) bool {
+	origin := d.originOf(w)
+	return origin != nil && origin.Name != w.DeclaredTemplate
+}
+
+// excuseNewTemplate drops the startup failures of a new template's pods in their first minute. A bake of untried
+// content gives a template as long to wait for its migration.
+func (d *decider) excuseNewTemplate(w *Workload, pods []trackedPod) {
+	if !d.hasNewTemplate(w) {
+		return
+	}
+	for i := range pods {
+		if d.now.Sub(pods[i].Placed) < lapseLimit {
+			clearStartupFailures(pods[i : i+1])
+		}
+	}
+}

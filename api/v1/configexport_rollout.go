@@ -143,7 +143,8 @@ type ExportRolloutStatus struct {
 	Habits []ExportHabit `json:"habits,omitempty"`
 
 	// pods has the history of up to 256 pods that run the candidate. In an update, it also has an entry for each
-	// workload before the update: the hash of its pod template as the name, and its oldest pod's startTime.
+	// workload before the update: its name is the hash of the pod template, and its startTime is the start of the
+	// longest-running pod's containers.
 	// +optional
 	// +listType=atomic
 	Pods []ExportPod `json:"pods,omitempty"`

@@ -40,6 +40,19 @@ func TestDecideBaselineExits(t *testing.T) {
 	worker := allOwn(readyFrom(-45).exits(-5, 0, 1, true))
 	shifts := readyFrom(0).exits(40, 0, 1, true).exits(81, 0, 10, true).exits(131, 0, 20, true)
 	lapsed := readyFrom(0).unreadyFrom(10).then(20, readyFrom(20))
+	// slowShifts has one lapse, and then exits every 40 s. It gets ready some seconds after each restart.
+	slowShifts := func(startup int) podTimeline {
+		life := lapsed
+		for exit := 40; exit < 500; exit += 40 {
+			restarted := life.exits(exit, 0, 1, false)
+			life = restarted.then(exit+1+startup, func(now int) Pod {
+				p := restarted(now)
+				p.Ready, p.Since = true, at(exit+1+startup)
+				return p
+			})
+		}
+		return life
+	}
 	long := readyFrom(0).exits(95, 0, 1, true)
 	unreadyWorker := neverReady.exits(21, 0, 1, false).exits(44, 0, 1, false).
 		exits(67, 0, 1, false).exits(90, 0, 1, false)
@@ -61,6 +74,10 @@ func TestDecideBaselineExits(t *testing.T) {
 		{"a worker's back-off counts for its bake", steps{worker, tried(readyFrom(0).exits(40, 0, 300, true)), until(100)},
 			"phase=Updat"},
 		{"but not after a run with a lapse", steps{worker, tried(lapsed.exits(40, 0, 300, true)), until(100)}, "phase=Trial"},
+		{"one lapse restarts a worker's bake once",
+			steps{worker, until(0), allOwn(slowShifts(0)), tried(slowShifts(3)), until(105)}, "phase=Updat"},
+		{"a slow worker passes in the end",
+			steps{worker, until(0), allOwn(slowShifts(0)), tried(slowShifts(15)), until(480)}, "phase=Updat"},
 		{"an exit is a failure", steps{tried(neverReady.crashesAndRecoversAt(3)), until(5)}, "phase=Rejected"},
 		{"unless a stable pod recovered from the same",
 			steps{stumbled, tried(neverReady.crashesAndRecoversAt(3)), until(66)}, "phase=Updating"},
@@ -214,6 +231,7 @@ func TestDecideUpdate(t *testing.T) {
 	placed := func(int) Pod { return Pod{Placed: at(0), Started: at(0), Since: at(0)} }
 	migrating := podTimeline(placed).loopsAt(10, 20).exits(30, 1, 3, true)
 	neverStarts := podTimeline(placed).diesAt(10)
+	crashesLate := podTimeline(placed).then(2, good).crashesAndRecoversAt(40, 81)
 	quitter := good.exits(60, 0, 1, true)
 	refused := func(s *fixture) { s.workload().Blocked = Refusal("a policy denies it") }
 	failsOnBoth := func(s *fixture) {
@@ -247,6 +265,8 @@ func TestDecideUpdate(t *testing.T) {
 		{"a new template may wait for its migration", steps{one(good), until(5), newImage, one(migrating), until(80)},
 			"state=accepted"},
 		{"an old template may not", steps{one(migrating), until(80)}, "phase=Rejected & cause=evidence"},
+		{"a new template hides no late crash",
+			steps{one(good), until(5), newImage, one(crashesLate), until(82)}, "phase=Rejected"},
 		{"a broken new template proves nothing", steps{one(good), until(5), newImage, one(neverStarts), until(100)},
 			"phase=Rejected & cause=inconclusive"},
 		{"an eviction counts once", steps{updated(evicted, good, good, good), until(100)}, "state=accepted"},

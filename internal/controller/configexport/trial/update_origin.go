@@ -2,6 +2,7 @@ package trial
 
 import (
 	"slices"
+	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
@@ -45,8 +46,19 @@ func (d *decider) excuseNewTemplate(w *Workload, pods []trackedPod) {
 		return
 	}
 	for i := range pods {
-		if d.now.Sub(pods[i].Placed) < lapseLimit {
+		if pods[i].isInMigrationMinute(d.now) {
 			clearStartupFailures(pods[i : i+1])
 		}
 	}
+}
+
+// isInMigrationMinute reports whether the pod has exited only as it would while it waits for a migration, in runs that
+// began in its first minute. The back-off after the last such run still belongs to that minute.
+func (p *Pod) isInMigrationMinute(now time.Time) bool {
+	for _, e := range p.Exits {
+		if !p.mayAwaitMigration(e) || e.Started.Sub(p.Placed) >= lapseLimit {
+			return false
+		}
+	}
+	return len(p.Exits) > 0 && (p.isDown() || now.Sub(p.Placed) < lapseLimit)
 }

@@ -40,9 +40,9 @@ func TestDecideBaselineExits(t *testing.T) {
 	worker := allOwn(readyFrom(-45).exits(-5, 0, 1, true))
 	shifts := readyFrom(0).exits(40, 0, 1, true).exits(81, 0, 10, true).exits(131, 0, 20, true)
 	lapsed := readyFrom(0).unreadyFrom(10).then(20, readyFrom(20))
-	// slowShifts has one lapse, and then exits every 40 s. It gets ready some seconds after each restart.
-	slowShifts := func(startup int) podTimeline {
-		life := lapsed
+	lapsedTwice := lapsed.unreadyFrom(25).then(30, readyFrom(30))
+	// slowShifts adds an exit every 40 s to a timeline. The pod gets ready some seconds after each restart.
+	slowShifts := func(life podTimeline, startup int) podTimeline {
 		for exit := 40; exit < 500; exit += 40 {
 			restarted := life.exits(exit, 0, 1, false)
 			life = restarted.then(exit+1+startup, func(now int) Pod {
@@ -53,6 +53,7 @@ func TestDecideBaselineExits(t *testing.T) {
 		}
 		return life
 	}
+	workers := allOwn(slowShifts(readyFrom(0), 0))
 	long := readyFrom(0).exits(95, 0, 1, true)
 	unreadyWorker := neverReady.exits(21, 0, 1, false).exits(44, 0, 1, false).
 		exits(67, 0, 1, false).exits(90, 0, 1, false)
@@ -75,9 +76,9 @@ func TestDecideBaselineExits(t *testing.T) {
 			"phase=Updat"},
 		{"but not after a run with a lapse", steps{worker, tried(lapsed.exits(40, 0, 300, true)), until(100)}, "phase=Trial"},
 		{"one lapse restarts a worker's bake once",
-			steps{worker, until(0), allOwn(slowShifts(0)), tried(slowShifts(3)), until(105)}, "phase=Updat"},
-		{"a slow worker passes in the end",
-			steps{worker, until(0), allOwn(slowShifts(0)), tried(slowShifts(15)), until(480)}, "phase=Updat"},
+			steps{worker, until(0), workers, tried(slowShifts(lapsed, 15)), until(105)}, "phase=Updat"},
+		{"after two lapses, a slow worker passes in the end",
+			steps{worker, until(0), workers, tried(slowShifts(lapsedTwice, 15)), until(480)}, "phase=Updat"},
 		{"an exit is a failure", steps{tried(neverReady.crashesAndRecoversAt(3)), until(5)}, "phase=Rejected"},
 		{"unless a stable pod recovered from the same",
 			steps{stumbled, tried(neverReady.crashesAndRecoversAt(3)), until(66)}, "phase=Updating"},

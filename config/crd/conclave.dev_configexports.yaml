@@ -852,7 +852,8 @@ spec:
                   pods:
                     description: |-
                       pods has the history of up to 256 pods that run the candidate. In an update, it also has an entry for each
-                      workload before the update: the hash of its pod template as the name, and its oldest pod's startTime.
+                      workload before the update: its name is the hash of the pod template, and its startTime is the start of the
+                      longest-running pod's containers.
                     items:
                       description: ExportPod is the history of a pod that runs a candidate.
                       properties:

@@ -25,8 +25,8 @@ func checkIndexes(env *command.Env, w command.Conn, namespace, key string, index
 	if len(indexed) == 0 {
 		return nil
 	}
-	base, isUnknown := readBase(env, w, namespace, key)
-	if base != nil {
+	bases, isUnknown := readBases(env, w, namespace, key)
+	for _, base := range bases {
 		names, isRead := filepatch.NamesOf(fileOf(base.Entry))
 		at := slices.IndexFunc(indexed, names.IsList)
 		switch {
@@ -37,7 +37,7 @@ func checkIndexes(env *command.Env, w command.Conn, namespace, key string, index
 			return fmt.Errorf("the field %q is a list in %q, which an overlay replaces whole; send the list with all its items",
 				indexed[at], base.Key)
 		}
-		isUnknown = !isRead
+		isUnknown = isUnknown || !isRead
 	}
 	if isUnknown {
 		env.WarnOnce(fmt.Sprintf("the base of %q can't be read; if it has a list at %s, an index doesn't change an item, so send the list with all its items",
@@ -46,13 +46,14 @@ func checkIndexes(env *command.Env, w command.Conn, namespace, key string, index
 	return nil
 }
 
-// warnOfLookalikes warns of the added names that the file or its base spells differently. base may be nil.
-func warnOfLookalikes(env *command.Env, base *patchBase, names filepatch.Names, patch []byte) {
-	var baseNames filepatch.Names
-	if base != nil {
-		baseNames, _ = filepatch.NamesOf(fileOf(base.Entry)) // A base that can't be read has no names to compare.
+// warnOfLookalikes warns of the added names that the file or its bases spell differently.
+func warnOfLookalikes(env *command.Env, bases []patchBase, names filepatch.Names, patch []byte) {
+	known := []filepatch.Names{names}
+	for _, base := range bases {
+		baseNames, _ := filepatch.NamesOf(fileOf(base.Entry)) // A base that can't be read has no names to compare.
+		known = append(known, baseNames)
 	}
-	found := filepatch.Lookalikes(names.Added(patch), names, baseNames)
+	found := filepatch.Lookalikes(names.Added(patch), known...)
 	for _, lookalike := range found[:min(len(found), namedFieldsMax)] {
 		env.Warnf("the new field %q differs from %q only in case or separators, and both stay; if it is misspelled, remove it with a null",
 			lookalike.New, lookalike.Existing)
@@ -64,8 +65,8 @@ func warnOfLookalikes(env *command.Env, base *patchBase, names filepatch.Names, 
 
 // warnOfNesting warns of a field that the patched overlay nests differently from its base, such as db: {pool: 9}
 // over db.pool: 8.
-func warnOfNesting(env *command.Env, base *patchBase, patched document.Part, patch []byte) {
-	if base == nil || base.isPair { // Spring Boot, which merges a pair itself, reads both forms as one property.
+func warnOfNesting(env *command.Env, base patchBase, patched document.Part, patch []byte) {
+	if base.isPair { // Spring Boot, which merges a pair itself, reads both forms as one property.
 		return
 	}
 	names, _ := filepatch.NamesOf(patched) // A file that can't be read has no names to compare.
@@ -82,12 +83,12 @@ func warnOfNesting(env *command.Env, base *patchBase, patched document.Part, pat
 
 // warnOfRemovals warns of the nulls in a patch that take no field away from readers: the base of an overlay still
 // has the field, or the file never had it.
-func warnOfRemovals(env *command.Env, base *patchBase, entry *client.Entry, patch []byte) {
+func warnOfRemovals(env *command.Env, bases []patchBase, entry *client.Entry, patch []byte) {
 	removed, absent := filepatch.Removals(fileOf(entry), patch)
 	if len(removed)+len(absent) == 0 {
 		return
 	}
-	if base != nil {
+	for _, base := range bases {
 		if inherited, _ := filepatch.Removals(fileOf(base.Entry), patch); len(inherited) > 0 {
 			env.Warnf("null removes a field only from %q, so readers get the base's value of %s from %q",
 				entry.Key, listFields(inherited), base.Key)
@@ -100,16 +101,16 @@ func warnOfRemovals(env *command.Env, base *patchBase, entry *client.Entry, patc
 	}
 }
 
-// patchBase is the file that a patched overlay overrides.
+// patchBase is a file that a patched overlay overrides.
 type patchBase struct {
 	*client.Entry
 	// isPair is set if the overlay is named for its layer, so that a framework merges the two files by its own rules.
 	isPair bool
 }
 
-// readBase returns the base of an overlay, such as app/base/db.yaml for app/prod/db.yaml. It returns nil if there is
-// none that the caller may read. isUnknown is then set if there may still be one.
-func readBase(env *command.Env, w command.Conn, namespace, key string) (_ *patchBase, isUnknown bool) {
+// readBases returns the files that an overlay overrides, the nearest first, such as app/base/db.yaml for
+// app/prod/db.yaml. If the caller may read none, isUnknown says whether there may still be one.
+func readBases(env *command.Env, w command.Conn, namespace, key string) (bases []patchBase, isUnknown bool) {
 	if !strings.Contains(key, "/") { // An overlay is in a folder.
 		return nil, false
 	}
@@ -152,11 +153,11 @@ func readBase(env *command.Env, w command.Conn, namespace, key string) (_ *patch
 			break
 		}
 	}
-	baseKey, isPair := layered.FindBase(key, stacks, exists, list)
-	if baseKey == "" {
-		return nil, isUnknown
+	baseKeys, isPair := layered.FindBases(key, stacks, exists, list)
+	for _, baseKey := range baseKeys {
+		bases = append(bases, patchBase{Entry: entries[baseKey], isPair: isPair})
 	}
-	return &patchBase{Entry: entries[baseKey], isPair: isPair}, false
+	return bases, isUnknown && len(bases) == 0
 }
 
 // listFields quotes the first names, and counts the others.

@@ -95,6 +95,21 @@ func TestPatchRefusesAnIndexOfTheBasesList(t *testing.T) {
 	}
 }
 
+func TestPatchChecksEveryEarlierLayer(t *testing.T) {
+	g := newAPIFixture(t)
+	g.want("put shop base/app.yaml -", "hosts: [a, b]\npoolSize: 1\nlog.level: info\n", 0, "")
+	g.want("put shop prod/app.yaml -", "region: p\n", 0, "")
+	g.want("put shop eu/app.yaml -", "name: eu\n", 0, "")
+	g.want("settings set --feature-level 8", "", 0, "")
+	g.want("channel set shop eu --layer base/ --layer prod/ --layer eu/", "", 0, "")
+	const patch = "patch shop eu/app.yaml - --if-match *"
+	g.want(patch, `{"hosts[0]": "z"}`, exitFailure, `is a list in "base/app.yaml"`)
+	g.want(patch, `{"poolsize": 2}`, 0, `"poolsize" differs from "poolSize"`)
+	g.want(patch, `{"hosts": null}`, 0, `the base's value of "hosts" from "base/app.yaml"`)
+	g.want(patch, `{"region": null}`, 0, `the base's value of "region" from "prod/app.yaml"`)
+	g.want(patch, `{"log": {"level": "debug"}}`, 0, `is nested as "log.level" in "base/app.yaml"`)
+}
+
 func TestPatchSetsAnIndexedPropertyThatHidesNoItems(t *testing.T) {
 	g := newAPIFixture(t)
 	g.want("put shop base/a.properties -", "own[0]=a\nown[1]=b\n", 0, "")

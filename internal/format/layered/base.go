@@ -28,15 +28,15 @@ func LooksLikeBase(folder string) bool {
 	return slices.Contains(UsualBaseNames, strings.ToLower(path.Base(folder)))
 }
 
-// MaxBaseKeys is the number of keys beyond which the list function of FindBase may give up.
+// MaxBaseKeys is the number of keys beyond which the list function of FindBases may give up.
 const MaxBaseKeys = 1000
 
-// FindBase returns the key that a key overrides, or "". That is its namesake in the nearest earlier layer, or else the
-// base of its pair. exists reports whether a key exists. list returns the sorted keys of a folder, or nil if they are
-// unknown. FindBase calls list only for a file that is named for its layer.
-func FindBase(
+// FindBases returns the keys that a key overrides. They are its namesakes in earlier layers, the nearest first, or else
+// the base of its pair. exists reports whether a key exists. list returns the sorted keys of a folder, or nil if they
+// are unknown. FindBases calls list only for a file that is named for its layer.
+func FindBases(
 	key string, declared []Stack, exists func(key string) bool, list func(folder string) []string,
-) (base string, isPair bool) {
+) (bases []string, isPair bool) {
 	isInBase := slices.ContainsFunc(strings.Split(FolderOf(key), "/"), IsAssumedBase)
 	stacks := slices.DeleteFunc(StacksOf(key, declared), func(s Stack) bool { return s.IsAssumed })
 	if !isInBase {
@@ -50,8 +50,11 @@ func FindBase(
 		name := strings.TrimPrefix(key, stack.Layers[at])
 		for _, earlier := range slices.Backward(stack.Layers[:at]) {
 			if exists(earlier + name) {
-				return earlier + name, false
+				bases = append(bases, earlier+name)
 			}
+		}
+		if len(bases) > 0 {
+			return bases, false
 		}
 	}
 	for _, stack := range stacks {
@@ -59,10 +62,10 @@ func FindBase(
 			continue
 		}
 		keys := list(stack.Layers[0])
-		base = pairedBase(stack, key, keys, bySpelling(keys))
+		base := pairedBase(stack, key, keys, bySpelling(keys))
 		if base != "" && exists(base) {
-			return base, true
+			return []string{base}, true
 		}
 	}
-	return "", false
+	return nil, false
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // CoverageWarnings returns c.Warnings. If a reader has asked for an overlay that is named for its layer, and gets
-// nothing from the base, it advises adding the base's file instead of checking the prefix's spelling. It uses only the
+// nothing from the base, it advises adding the base's file besides correcting the prefix. It uses only the
 // request and its sources, so a node and its clients derive the same lines, and no other key is revealed.
 func CoverageWarnings(c document.Coverage) []string {
 	warnings := c.Warnings()
@@ -18,7 +18,7 @@ func CoverageWarnings(c document.Coverage) []string {
 	}
 	if name := overlayWithoutBase(c); name != "" {
 		// The first line is that of the empty base.
-		warnings[0] = fmt.Sprintf("%+.100q is named for its layer, but this render has no file of prefix %+.100q; add the file that it overrides as the first key, or deliver all files",
+		warnings[0] = fmt.Sprintf("%+.100q is named for its layer, but this render has no file of prefix %+.100q; correct the prefix, add the file that it overrides as the first key, or deliver all files",
 			name, c.Prefix)
 	}
 	return warnings

@@ -48,14 +48,14 @@ func TestPairedOverlayOverridesNamesakeOfLaterLayer(t *testing.T) {
 	}
 }
 
-func TestFindBase(t *testing.T) {
+func TestFindBases(t *testing.T) {
 	keys := strings.Fields("app/base/db.yaml base/app/prod/db.yaml base/log.yaml common/a.json eu/a.json shared/db.yaml")
 	declared := []Stack{{Layers: []string{"common/", "eu/", "live/"}}, {Layers: []string{"shared/", "app/"}}}
 	exists := func(key string) bool { return slices.Contains(keys, key) }
 	for key, want := range map[string]string{
 		"app/prod/db.yaml":      "app/base/db.yaml false",
 		"app/prod/db-prod.yaml": "app/base/db.yaml true",
-		"live/a.json":           "eu/a.json false",
+		"live/a.json":           "eu/a.json common/a.json false",
 		"live/a.live.json":      "common/a.json true",
 		"live/log.yaml":         "base/log.yaml false",
 		"cart/db.yaml":          " false",
@@ -64,22 +64,22 @@ func TestFindBase(t *testing.T) {
 	} {
 		list := func(folder string) []string {
 			if strings.HasSuffix(want, "false") {
-				t.Errorf("FindBase(%q) lists %q, want no listing", key, folder)
+				t.Errorf("FindBases(%q) lists %q, want no listing", key, folder)
 			}
 			return slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !strings.HasPrefix(key, folder) })
 		}
-		base, isPair := FindBase(key, declared, exists, list)
-		if got := fmt.Sprintf("%s %v", base, isPair); got != want {
-			t.Errorf("FindBase(%q) = %q, want %q", key, got, want)
+		bases, isPair := FindBases(key, declared, exists, list)
+		if got := fmt.Sprintf("%s %v", strings.Join(bases, " "), isPair); got != want {
+			t.Errorf("FindBases(%q) = %q, want %q", key, got, want)
 		}
 	}
 }
 
-func TestFindBaseAgreesWithReleasedBaseKey(t *testing.T) {
+func TestFindBasesAgreesWithReleasedBaseKey(t *testing.T) {
 	for _, key := range []string{"app/prod/db", "app/prod/eu/db", "app/base/db", "app/db", "web/prod/db"} {
 		exists := func(key string) bool { return strings.HasPrefix(key, "app/base/") }
-		if got, _ := FindBase(key, nil, exists, nil); got != document.BaseKey(key, "app/base/") {
-			t.Errorf("FindBase(%q) = %q, want %q", key, got, document.BaseKey(key, "app/base/"))
+		if got, _ := FindBases(key, nil, exists, nil); strings.Join(got, " ") != document.BaseKey(key, "app/base/") {
+			t.Errorf("FindBases(%q) = %q, want %q", key, got, document.BaseKey(key, "app/base/"))
 		}
 	}
 }

@@ -145,8 +145,11 @@ func (w writtenValue) base(findsPair bool) (base document.Part, found bool) {
 		keys, _ := rendercache.KeysOf(w.view, w.namespace, []string{folder}, w.view.Revision, layered.MaxBaseKeys)
 		return keys
 	}
-	key, _ := layered.FindBase(w.Key, stacks, exists, list)
-	return w.lookUp(key) // No value has the key "".
+	bases, _ := layered.FindBases(w.Key, stacks, exists, list)
+	if len(bases) == 0 {
+		return document.Part{}, false
+	}
+	return w.lookUp(bases[0])
 }
 
 func partOf(entry *config.Entry) document.Part {

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/podread"
 )
 
@@ -20,6 +21,8 @@ const (
 	// written with the repair, so it survives the operator's death. status.delivery.edits survives the copy's deletion.
 	editedAnnotation = "conclave.dev/edited"
 	maxEditIntervals = 5
+	// editNoticeTime is the time within which a running operator sees an edit.
+	editNoticeTime = 30 * time.Second
 )
 
 func (o *observed) copyIsEdited() bool { return o.copy.isDamaged && o.object != nil }
@@ -39,11 +42,24 @@ func (o *observed) editIntervals() []string {
 	intervals = slices.CompactFunc(intervals, haveSameStart)
 	switch {
 	case o.copyIsEdited() && !hasUnrepairedEdit(intervals):
-		intervals = slices.Insert(intervals, 0, sortableTime(lastContentWrite(o.object))+"/")
+		intervals = slices.Insert(intervals, 0, sortableTime(o.editStart())+"/")
 	case !o.copy.isDamaged:
 		o.endEdit(intervals) // A person may have reverted the edit.
 	}
 	return intervals[:min(len(intervals), maxEditIntervals)]
+}
+
+// editStart returns when an unrepaired edit began. The API server dates only the last edit, and a watching operator
+// would have repaired any earlier one. If the operator missed an edit during a deploy, when pods start, the edit counts
+// from the copy's creation. After a deploy, that rule would nearly always name pods that have the right values.
+func (o *observed) editStart() time.Time {
+	last := lastContentWrite(o.object)
+	record := o.export.Status.Delivery
+	wasDelivered := record != nil && record.State == v1.DeliveryComplete
+	if o.now.Sub(last) > editNoticeTime && !wasDelivered {
+		return o.object.GetCreationTimestamp().Time
+	}
+	return last
 }
 
 func haveSameStart(a, b string) bool {

@@ -138,7 +138,7 @@ var controlPlane = Rules{
 	},
 	"internal/controller/configexport/trial": {
 		May: []string{"cmp", "crypto/sha256", "encoding/json", "errors", "fmt", "maps", "path",
-			"slices", "strings", "time", "./api/v1", "./pkg/client",
+			"slices", "strconv", "strings", "time", "./api/v1", "./pkg/client",
 			"./internal/controller/configexport/stamp", "./internal/trialrule", "k8s.io/api/...",
 			"k8s.io/apimachinery/pkg/api/...", "k8s.io/apimachinery/pkg/apis/meta/...",
 			"k8s.io/apimachinery/pkg/util/intstr", "k8s.io/utils/ptr", "./internal/controller/retry"},

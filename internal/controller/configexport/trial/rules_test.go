@@ -34,6 +34,19 @@ func TestClassifyPod(t *testing.T) {
 	}
 }
 
+// slowShifts adds an exit every 40 s to a timeline. The pod gets ready some seconds after each restart.
+func slowShifts(life podTimeline, startup int) podTimeline {
+	for exit := 40; exit < 500; exit += 40 {
+		restarted := life.exits(exit, 0, 1, false)
+		life = restarted.then(exit+1+startup, func(now int) Pod {
+			p := restarted(now)
+			p.Ready, p.Since = true, at(exit+1+startup)
+			return p
+		})
+	}
+	return life
+}
+
 func TestDecideBaselineExits(t *testing.T) {
 	stumbled := own(healthy.crashesAndRecoversAt(-999), healthy, healthy)
 	looped := allOwn(healthy.crashesAndRecoversAt(-999, -997, -995, -993, -991, -989))
@@ -41,18 +54,6 @@ func TestDecideBaselineExits(t *testing.T) {
 	shifts := readyFrom(0).exits(40, 0, 1, true).exits(81, 0, 10, true).exits(131, 0, 20, true)
 	lapsed := readyFrom(0).unreadyFrom(10).then(20, readyFrom(20))
 	lapsedTwice := lapsed.unreadyFrom(25).then(30, readyFrom(30))
-	// slowShifts adds an exit every 40 s to a timeline. The pod gets ready some seconds after each restart.
-	slowShifts := func(life podTimeline, startup int) podTimeline {
-		for exit := 40; exit < 500; exit += 40 {
-			restarted := life.exits(exit, 0, 1, false)
-			life = restarted.then(exit+1+startup, func(now int) Pod {
-				p := restarted(now)
-				p.Ready, p.Since = true, at(exit+1+startup)
-				return p
-			})
-		}
-		return life
-	}
 	workers := allOwn(slowShifts(readyFrom(0), 0))
 	long := readyFrom(0).exits(95, 0, 1, true)
 	unreadyWorker := neverReady.exits(21, 0, 1, false).exits(44, 0, 1, false).

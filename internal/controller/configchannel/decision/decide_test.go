@@ -387,7 +387,7 @@ func TestMessagesAndWarnings(t *testing.T) {
 			"StableLost"},
 		{"level5 backup b wait complete c wait restore", "Release c is at step", "StableLost"},
 		{"level5 backup b wait complete pass c restore", "Release c is at step", "StableLost"},
-		{"level5 backup b wait complete pass restore", "Release b has the keys, and is stable.", ""},
+		{"level5 backup b wait complete pass restore", "The channel serves release b, which has the keys.", ""},
 		{"b wait c wait d wait", "Release d is at step", ""},
 		{"b wait c wait d wait e wait", "replaced 3 rollouts in a row before they could end. To let each rollout end, set spec.whileRunning to Wait.",
 			"RolloutsReplaced"},

@@ -92,7 +92,7 @@ func TestRulesOfStarting(t *testing.T) {
 	waits := want{ready: "Progressing", says: "The keys have changed since, and wait for its end."}
 	checkRules(t, []rule{
 		{"stable keys need nothing", given{}, want{
-			ready: "Synced", says: "Release a has the keys, and is stable.", wait: quiet,
+			ready: "Synced", says: "The channel serves release a, which has the keys.", wait: quiet,
 		}},
 		{"the first keys start", given{noRollout, noRecord}, starts},
 		{"changed keys wait until they are quiet", given{keys("b"), changedAgo(3 * time.Second)},

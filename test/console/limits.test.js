@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { diagnose } from '../../internal/node/console/static/lib/health.js';
-import { mostUrgent } from '../../internal/node/console/static/lib/services.js';
 import { launch, open } from './harness/browser.js';
 import { startCluster } from './harness/cluster.js';
 import { commit, send } from './harness/data.js';
@@ -24,9 +23,11 @@ test('full namespaces do not hide the limit of the store', () => {
   assert.deepEqual(titles, ['The store', 'Pr-0', 'Pr-1', 'Pr-2', 'Pr-3', 'More limits are nearly full']);
 });
 
-test('a list of channels that is cut keeps a held one', () => {
+test('a list of channels that is cut keeps a held one', async (t) => {
   const all = [{ name: 'pr-1' }, { name: 'pr-2' }, { name: 'pr-3' }, { name: 'prod', held: 'restored' }];
-  assert.deepEqual(mostUrgent(all, 2).map(({ name }) => name), ['pr-1', 'prod']);
+  const page = await visit(t); // The module needs a browser.
+  const kept = await page.evaluate(async (list) => (await import('./lib/services.js')).mostUrgent(list, 2), all);
+  assert.deepEqual(kept.map(({ name }) => name), ['pr-1', 'prod']);
 });
 
 test('Home warns of a quota that is nearly full', async (t) => {

@@ -50,13 +50,13 @@ func (o *observed) editIntervals() []string {
 }
 
 // editStart returns when an unrepaired edit began. The API server dates only the last edit, and a watching operator
-// would have repaired any earlier one. If the operator missed an edit during a deploy, when pods start, the edit counts
-// from the copy's creation. After a deploy, that rule would nearly always name pods that have the right values.
+// would have repaired any earlier one. If the operator missed an edit while a deploy started its pods, the edit counts
+// from the copy's creation. Later, that rule would nearly always name pods that have the right values.
 func (o *observed) editStart() time.Time {
 	last := lastContentWrite(o.object)
 	record := o.export.Status.Delivery
-	wasDelivered := record != nil && record.State == v1.DeliveryComplete
-	if o.now.Sub(last) > editNoticeTime && !wasDelivered {
+	podsHaveStarted := record != nil && (record.State == v1.DeliveryBaking || record.State == v1.DeliveryComplete)
+	if o.now.Sub(last) > editNoticeTime && !podsHaveStarted {
 		return o.object.GetCreationTimestamp().Time
 	}
 	return last

@@ -120,10 +120,19 @@ func (r *deployRun) recordUnusualDeploy(next chartValues) {
 	if r.chart.original != "" && next.original != r.chart.original {
 		r.unusualEvents["rename"] = true
 	}
+	if next.images == r.chart.images {
+		return
+	}
+	if slices.ContainsFunc(next.images[:], func(image string) bool { return kindOfValue(image) == migratingImage }) {
+		r.unusualEvents["migration"] = true
+	}
+	if r.unusualEvents["restore"] || r.store.isRollingOut() {
+		r.unusualEvents["new template in a restore or rollout"] = true
+	}
 }
 
-// failUnlessRare fails the run, unless the breach took two kinds of unusual event, such as a restore after a
-// rename. A rule for each such pair would cost more than the needless failure or restart, so those are only counted.
+// failUnlessRare fails the run, unless the breach took two kinds of unusual event, such as a restore during a
+// migration. A rule for each such pair would cost more than the needless failure or restart, so those are only counted.
 func (r *deployRun) failUnlessRare(format string, args ...any) {
 	for _, export := range all[*v1.ConfigExport](r.cluster) {
 		if export.Spec.CopyOf != r.chart.original {

@@ -100,6 +100,17 @@ var changes = map[string]change{
 	"StatefulSet cure":    {"StatefulSet", "cure", needyImage, "", "completed", "without a trial", replicas + 1},
 }
 
+// maxReached returns how many pods outside the trial may start with the candidate. A pod of the needy image reads the
+// candidate at its next restart. If the operator is down for long, Kubernetes then finishes that image's update, and the
+// operator's one restart follows.
+func (c change) maxReached(s *fixture) int {
+	isNeedy := templateOf(s.objects[s.workload]).Spec.Containers[0].Image == "needy"
+	if isNeedy && s.downtime > silence {
+		return c.reached + replicas
+	}
+	return c.reached
+}
+
 // simulate rolls the change out, and kills the operator at a write. fixture.admit checks each write.
 func (c change) simulate(s *fixture, killAt int, downtime time.Duration) {
 	c.before(s)
@@ -107,8 +118,8 @@ func (c change) simulate(s *fixture, killAt int, downtime time.Duration) {
 	s.run(3 * tick)
 	s.start(c.mode)
 	seen := map[types.UID]bool{}
-	s.until("the rollout's end", func() bool { return s.ran(c.mode, seen) > c.reached || s.candidate == "" })
-	s.require(len(seen) <= c.reached, "the candidate reached too many pods")
+	s.until("the rollout's end", func() bool { return s.ran(c.mode, seen) > c.maxReached(s) || s.candidate == "" })
+	s.require(len(seen) <= c.maxReached(s), "the candidate reached too many pods")
 	s.require(s.result == c.result || (s.result == "silent" && downtime > silence), "the result is "+c.result)
 	s.require(s.result != "completed" || s.restarts == 1,
 		fmt.Sprint("a change restarts the workload once, not ", s.restarts))

@@ -98,7 +98,7 @@ func (c change) simulateUntried(s *fixture, bring func(*fixture, string), killAt
 	s.until("the hold", func() bool { return s.export().Status.Untried != nil })
 	seen := map[types.UID]bool{}
 	s.until("the attempt's end", func() bool {
-		s.require(s.ran(c.mode, seen) <= c.reached, "the content reached too many pods")
+		s.require(s.ran(c.mode, seen) <= c.maxReached(s), "the content reached too many pods")
 		s.require(s.verdict.State != store.ReaderRejected || s.verdict.Facts.Stable == store.StableFailed,
 			"the channel hears of no rejected candidate")
 		return strings.HasPrefix(s.ready(), "Synced") || strings.HasPrefix(s.ready(), "ContentRejected")

@@ -126,9 +126,6 @@ func (r *deployRun) recordUnusualDeploy(next chartValues) {
 	if slices.ContainsFunc(next.images[:], func(image string) bool { return kindOfValue(image) == migratingImage }) {
 		r.unusualEvents["migration"] = true
 	}
-	if r.unusualEvents["restore"] || r.store.isRollingOut() {
-		r.unusualEvents["new template in a restore or rollout"] = true
-	}
 }
 
 // failUnlessRare fails the run, unless the breach took two kinds of unusual event, such as a restore during a

@@ -322,8 +322,12 @@ func (f *exampleFixture) wrongSettings() {
 	} {
 		f.env = []string{setting}
 		for _, pod := range f.startPods() {
-			if err := f.awaitExit(pod); err == nil || countLogged(pod, remedy) == 0 {
-				f.t.Errorf("with %s, %s ended with %v, want a failure that says %q", setting, pod.name, err, remedy)
+			want := remedy
+			if strings.HasPrefix(pod.name, "go-") && strings.Contains(setting, ",") {
+				want = "want scheme, host and port" // The Go client checks the URL itself.
+			}
+			if err := f.awaitExit(pod); err == nil || countLogged(pod, want) == 0 {
+				f.t.Errorf("with %s, %s ended with %v, want a failure that says %q", setting, pod.name, err, want)
 			}
 		}
 	}

@@ -56,7 +56,8 @@ func TestExportOfChannelLayers(t *testing.T) {
 	// Another order of the layers changes no key, and still gets a trial.
 	s.apply(s.pay, `{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {`+webSpec+`}}`)
 	web := s.export(s.pay, "web", file+", format: Env, restart: [{kind: Deployment, name: web}], rollout: {}")
-	s.awaitIdle(s.await(web, "Synced"))
+	s.awaitMissingPods(s.await(web, "Synced"))
+	s.awaitIdle(web)
 	s.setLayers(false, "app/prod/", "app/base/")
 	eventually(t, "trials: [map[HOST:localhost POOL:8]]", func() string {
 		var sets appsv1.ReplicaSetList

@@ -101,8 +101,8 @@ var changes = map[string]change{
 }
 
 // maxReached returns how many pods outside the trial may start with the candidate. A pod of the needy image reads the
-// candidate at its next restart. If the operator is down for long, Kubernetes then finishes that image's update, and the
-// operator's one restart follows.
+// candidate at its next restart. If the operator is down for long, Kubernetes then finishes that image's update, and
+// the operator's one restart follows.
 func (c change) maxReached(s *fixture) int {
 	isNeedy := templateOf(s.objects[s.workload]).Spec.Containers[0].Image == "needy"
 	if isNeedy && s.downtime > silence {

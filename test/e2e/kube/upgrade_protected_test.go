@@ -21,10 +21,19 @@ func (s *suite) goBackTo080(t *testing.T) {
 	u.deleteProtected()
 }
 
-// goBackTo090 upgrades while a protected Deployment bakes, and goes back. It uses the command line of 0.9.0 throughout.
 func (s *suite) goBackTo090(t *testing.T) {
+	s.goBackAfterOpenBake(t, releases.V090)
+}
+
+func (s *suite) goBackTo0100(t *testing.T) {
+	s.goBackAfterOpenBake(t, releases.V0100)
+}
+
+// goBackAfterOpenBake upgrades while a protected Deployment bakes, and goes back. It uses the release's command line
+// throughout.
+func (s *suite) goBackAfterOpenBake(t *testing.T, from releases.Release) {
 	s.loadWeb(t)
-	u := s.installRelease(t, releases.V090)
+	u := s.installRelease(t, from)
 	u.deployProtected("v1", "good")
 	u.applyProtected("v2", "better", "150s")
 	u.awaitProtectedMode("better")

@@ -17,7 +17,7 @@ func CoverageWarnings(c document.Coverage) []string {
 		return warnings
 	}
 	if name := overlayWithoutBase(c); name != "" {
-		// The first line is that of the empty base.
+		// The first warning is about the empty base.
 		warnings[0] = fmt.Sprintf("%+.100q is named for its layer, but this render has no file of prefix %+.100q; correct the prefix, add the file that it overrides as the first key, or deliver all files",
 			name, c.Prefix)
 	}

@@ -8,7 +8,8 @@ import (
 )
 
 // An update replaces the pods that show what a workload was like before. So the attempt keeps each workload's origin
-// among the pods' histories: Name is the hash of its pod template, and StartTime the last start of its oldest pod.
+// among the pods' histories. Name is the hash of its pod template. StartTime is when its longest-running pod last
+// started.
 
 func originOwner(w *Workload) string { return w.String() + " before the update" }
 

@@ -35,14 +35,19 @@ const (
 // connection has a second for its first request. If none can be evicted, one connection waits here and further
 // connections wait in the kernel's backlog.
 type Connections struct {
+	// MemoryIsShort reports whether the owner is calling ShedSlow to free memory. Set it before Listen.
+	MemoryIsShort func() bool
+
 	// maxOpen limits the number of connections, and maxWeight their memory. For example, a maxWeight of 300
 	// allows 100 connections in net/http, or 50 there and 150 detached.
 	maxOpen, maxWeight int
 	// These semaphores limit concurrent TLS handshakes, work after Detached.Wake, and returns to the server.
 	handshakes, waking, resuming semaphore
+	// sending limits the streams that hold buffers for their output; see Detached.BeginSend.
+	sending semaphore
 	// writesInFlight counts all writes in progress. detachedWrites counts only the writes of detached connections.
 	writesInFlight, detachedWrites atomic.Int64
-	// shedding lets only one waiting write at a time call ShedSlow; see beginDetachedWrite.
+	// shedding is locked while shedExcessWrites runs.
 	shedding sync.Mutex
 
 	mu   sync.Mutex
@@ -71,7 +76,7 @@ func NewConnections(limit int) *Connections { return NewConnectionsWithin(limit,
 // NewConnectionsWithin is like NewConnections, but also limits memory. served is how many connections fit in
 // net/http. DetachedPerServed times as many fit while they are detached.
 func NewConnectionsWithin(limit, served int) *Connections {
-	return &Connections{
+	c := &Connections{
 		maxOpen:    limit,
 		maxWeight:  served * servedWeight,
 		open:       map[*limitedConnection]struct{}{},
@@ -79,6 +84,9 @@ func NewConnectionsWithin(limit, served int) *Connections {
 		waking:     make(semaphore, burstPermits),
 		resuming:   make(semaphore, burstPermits),
 	}
+	c.MemoryIsShort = func() bool { return false }
+	c.sending = make(semaphore, c.sendPermits())
+	return c
 }
 
 // Open returns the number of open connections, and the number evicted so far.

@@ -18,7 +18,12 @@ type semaphore chan struct{}
 // more than once is harmless.
 func (s semaphore) acquire() (release func()) {
 	s <- struct{}{}
-	lease := time.AfterFunc(permitLease, func() {
+	return s.startLease(permitLease)
+}
+
+// startLease limits how long the caller keeps the permit that it has just taken.
+func (s semaphore) startLease(duration time.Duration) (release func()) {
+	lease := time.AfterFunc(duration, func() {
 		// Without CPU, a lease also expires while its holder only waits to run. If each such lease admitted more
 		// work, the run queue would grow until Raft missed its heartbeats. A timer's goroutine runs first, so go
 		// to the back of the run queue before releasing the permit.

@@ -58,27 +58,39 @@ func (c *Connections) ShedSlow() int {
 	return resetConnections(olderHalf)
 }
 
+// shedInterval is how often blocked writes are counted again while there are too many.
+const shedInterval = slowAfter / 5
+
+// maxDetachedWrites returns how many writes of detached connections may block. Each fills a send buffer, and all of
+// them together would exceed the memory limit.
+func (c *Connections) maxDetachedWrites() int { return c.maxServed() / 2 }
+
+// sendPermits returns how many detached streams may begin to send within slowAfter. Until then they can't be shed,
+// so they must fit into the memory that is still free when the node notices pressure.
+func (c *Connections) sendPermits() int { return max(c.maxDetachedWrites()/4, 1) }
+
+// mustDelaySends reports whether memory is short, and many writes are blocked. The node sheds their clients then, and
+// new sends must not take that memory back faster than it gets free.
+func (c *Connections) mustDelaySends() bool {
+	return c.detachedWrites.Load() > int64(c.sendPermits()/2) && c.MemoryIsShort()
+}
+
 // beginDetachedWrite counts a detached connection's write in detachedWrites, which the caller decrements
-// afterwards. Each blocked write fills a send buffer, and all of them together would exceed the memory limit. So
-// while too many writes are in progress, it first waits for up to 2 s, and resets slow connections.
+// afterwards. If too many are in progress, it starts to shed slow connections.
 func (c *Connections) beginDetachedWrite() {
-	const (
-		interval = slowAfter / 5
-		maxWait  = 8 * slowAfter
-	)
-	maxWrites := int64(c.maxServed() / 2)
-	for waited := time.Duration(0); waited < maxWait; waited += interval {
-		if c.detachedWrites.Load() <= maxWrites {
-			break
-		}
-		// The timer unlocks, so all waiting writes together shed at most once per interval.
-		if c.shedding.TryLock() {
-			c.ShedSlow()
-			time.AfterFunc(interval, c.shedding.Unlock)
-		}
-		time.Sleep(interval)
+	isExcess := c.detachedWrites.Add(1) > int64(c.maxDetachedWrites())
+	if isExcess && c.shedding.TryLock() {
+		go c.shedExcessWrites()
 	}
-	c.detachedWrites.Add(1)
+}
+
+// shedExcessWrites resets slow connections until few enough detached writes remain, and then unlocks shedding.
+func (c *Connections) shedExcessWrites() {
+	defer c.shedding.Unlock()
+	for c.detachedWrites.Load() > int64(c.maxDetachedWrites()) {
+		c.ShedSlow()
+		time.Sleep(shedInterval)
+	}
 }
 
 // ShedAny resets the oldest quarter of the connections, and returns their number. It never leaves fewer than a

@@ -127,6 +127,7 @@ func (n *node) prepare() (err error) {
 	if n.ports, err = clientport.New(o.portOptions()); err != nil {
 		return err
 	}
+	n.ports.Connections.MemoryIsShort = o.MemoryGuard.Pressure
 	n.hashes.init(o)
 	if o.onState != nil {
 		o.onState(n.state)

@@ -153,6 +153,7 @@ func (h *Handler) watch(w http.ResponseWriter, r *http.Request, to target) error
 func (s *watchStream) serveDetached(conn *detachedConn, initial *config.View) {
 	defer func() { conn.release(recover()) }()
 	defer s.follower.Close()
+	s.conn = conn
 	s.out = newEventWriter(replySink{conn, http.NewResponseController(conn)},
 		s.request.ndjson, s.handler.WatchWriteTimeout)
 	if err := s.run(conn.Context(), initial); err != nil {
@@ -199,6 +200,16 @@ type watchStream struct {
 	request  *watchRequest
 	follower *gate.Follower
 	out      *eventWriter
+	// conn is nil if the connection wasn't detached.
+	conn *detachedConn
+}
+
+// beginSend waits until the watch may encode changes. net/http's connections are few enough to need no permit.
+func (s *watchStream) beginSend() (release func()) {
+	if s.conn == nil {
+		return func() {}
+	}
+	return s.conn.BeginSend()
 }
 
 // run sends events until the stream ends. It starts with the keys of initial, unless that is nil. An error
@@ -222,6 +233,8 @@ func (s *watchStream) run(ctx context.Context, initial *config.View) error {
 // sendState sends all of a view's keys under the prefix, followed by a sync event. ended is true if the caller
 // lost its access meanwhile.
 func (s *watchStream) sendState(view *config.View) (ended bool, err error) {
+	release := s.beginSend()
+	defer release()
 	s.out.deadline = time.Now().Add(maxStreamDuration)
 	entries, err := view.Scan(s.request.Namespace, s.request.Prefix, view.Revision)
 	if err != nil {
@@ -315,6 +328,8 @@ func (s *watchStream) follow(ctx context.Context) error {
 // sendRevisions sends up to watchBurst new revisions. ended is true if the stream is over: the next revision is
 // pruned, the caller lost its access, or this member is parked (quarantined).
 func (s *watchStream) sendRevisions() (ended bool, err error) {
+	release := func() {}
+	defer func() { release() }()
 	for sent := 0; sent < watchBurst; sent++ {
 		revision, whole, err := s.follower.Next()
 		if lost, ok := errors.AsType[*gate.AccessLostError](err); ok {
@@ -335,6 +350,9 @@ func (s *watchStream) sendRevisions() (ended bool, err error) {
 				return false, nil
 			}
 			break
+		}
+		if sent == 0 {
+			release = s.beginSend()
 		}
 		if err := s.send(revision, whole); err != nil {
 			return true, err

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/internal/httpserver"
 )
 
 func TestWatchesSayGoodbyeBeforeTheEnd(t *testing.T) {
@@ -67,4 +69,41 @@ func TestAWatchOfAnOldClientHasNoChunks(t *testing.T) {
 		t.Errorf("first event = %v (read: %v) with Transfer-Encoding %q, want a bookmark and no encoding",
 			e, ok, response.TransferEncoding)
 	}
+}
+
+// One large write wakes all watches. Each that starts to send to a stalled client holds buffers until it is shed.
+func TestFewStalledWatchesSendAtOnce(t *testing.T) {
+	overBoth(t, func(t *testing.T, a *api, bounds *httpserver.Connections, connect func() client) {
+		const stalled = 240
+		watch := func(prefix string) *bufio.Reader {
+			c := connect()
+			c.sendText(t, "GET /v1/watch/pay?prefix="+prefix+" HTTP/1.1\r\nHost: localhost\r\n\r\n")
+			if _, err := c.Peek(1); err != nil {
+				t.Fatal(err)
+			}
+			return c.Reader
+		}
+		for range stalled {
+			watch("large")
+		}
+		healthy := watch("small")
+		a.put("large", strings.Repeat("x", 1<<20))
+		a.put("small", "the-change")
+
+		var peakBytes int64
+		waitFor(t, "most stalled watches to be shed", func() bool {
+			peakBytes = max(peakBytes, bounds.KernelBytes())
+			return a.store.Watching() < stalled/2
+		})
+		// Shedding starts above 60 writes, and 15 more may begin before the newest counts as slow.
+		if writes := peakBytes / (64 << 10); writes > 2*75 {
+			t.Errorf("%d writes were in progress at once, want about 75", writes)
+		}
+		for line := ""; !strings.Contains(line, "the-change"); {
+			var err error
+			if line, err = healthy.ReadString('\n'); err != nil {
+				t.Fatalf("the watch that reads ended with %v, want the change", err)
+			}
+		}
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/httpserver"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestWatchesSayGoodbyeBeforeTheEnd(t *testing.T) {
@@ -73,6 +74,7 @@ func TestAWatchOfAnOldClientHasNoChunks(t *testing.T) {
 
 // One large write wakes all watches. Each that starts to send to a stalled client holds buffers until it is shed.
 func TestFewStalledWatchesSendAtOnce(t *testing.T) {
+	tier.Long(t)
 	overBoth(t, func(t *testing.T, a *api, bounds *httpserver.Connections, connect func() client) {
 		const stalled = 240
 		watch := func(prefix string) *bufio.Reader {

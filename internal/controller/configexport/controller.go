@@ -74,6 +74,9 @@ type controller struct {
 	// lagging has the key of each export whose last edit hasn't reached the cache. The value is the export's
 	// namespace.
 	lagging sync.Map
+	// watchedSince is the time of the first reconcile. The process may have waited long for its lease before that.
+	watchedSince    time.Time
+	setWatchedSince sync.Once
 }
 
 // reconciler holds the clients for one reconcile of a group of exports. Its observations go into a group.
@@ -157,8 +160,10 @@ func (c *controller) reconcileGroup(
 ) (string, error) {
 	r := &reconciler{driver: d, readers: &c.readers, links: map[string]*storeLink{}}
 	now := time.Now()
+	c.setWatchedSince.Do(func() { c.watchedSince = now })
 	for i := range exports {
 		o := &observed{export: &exports[i], now: now, mayRestart: c.mayRestart, period: d.Period}
+		o.watchedSince = c.watchedSince
 		r.links[o.export.Name] = &storeLink{source: r.openStore(ctx, o)}
 		g.exports = append(g.exports, o)
 	}

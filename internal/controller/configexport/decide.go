@@ -87,7 +87,8 @@ func (g *group) chooseContent(o *observed, rollout *rolloutDecision) contentChoi
 	// During a hold, pods that still run the old content have no reason to restart. But they may have read an edit
 	// that was made during a pause, and that the old content now replaces.
 	recorded := o.export.Status.Digest
-	revertsEdit := o.stable.isOldContent && recorded != "" && recorded != o.digest(c.content.files)
+	heldContentBefore := c.hold == holdContent && o.export.Status.Untried != nil && !holdsRestarts(&o.export.Status)
+	revertsEdit := (o.stable.isOldContent || heldContentBefore) && recorded != "" && recorded != o.digest(c.content.files)
 	c.noRestart = !revertsEdit && o.podsStillRunOldContent(c.hold)
 	return c
 }

@@ -74,6 +74,7 @@ func (s deployStatusWriter) Patch(
 	next := clone(old)
 	next.SetResourceVersion(object.GetResourceVersion())
 	structField(next, "Status").Set(structField(clone(object), "Status"))
+	next.SetManagedFields([]metav1.ManagedFieldsEntry{{Subresource: "status", Time: &metav1.Time{Time: s.cluster.now}}})
 	return s.cluster.replace(old, next, object)
 }
 

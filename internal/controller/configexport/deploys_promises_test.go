@@ -31,8 +31,8 @@ type deployFacts struct {
 	wasSettled map[string]bool
 	// hasHadValue has the UIDs of the exports whose copy has had a value.
 	hasHadValue map[types.UID]bool
-	// hasWritten has the UIDs of the exports that have written a copy.
-	hasWritten map[types.UID]bool
+	// hasFilled has the UIDs of the exports that have written a copy, or found the deployed value in it.
+	hasFilled map[types.UID]bool
 	// cameWithTemplate has the copies whose current value came with their template.
 	cameWithTemplate map[string]bool
 	// wasReady has an entry "WORKLOAD VALUE" once a regular pod was ready with the value, or no pod could be asked.
@@ -55,7 +55,7 @@ func newDeployFacts() deployFacts {
 		mayBeSeeded: map[string]bool{}, written: map[string]string{}, wasSettled: map[string]bool{},
 		wasReady: map[string]bool{}, wasTried: map[string]bool{}, needsNoBake: map[string]bool{},
 		cameWithTemplate: map[string]bool{}, hasHadValue: map[types.UID]bool{}, trialWasWaived: map[string]bool{},
-		hasWritten: map[types.UID]bool{},
+		hasFilled: map[types.UID]bool{},
 	}
 }
 
@@ -72,6 +72,7 @@ func (r *deployRun) endSeeding() {
 		}
 		if r.mayBeSeeded[name] && isFilled {
 			r.wasSettled[name+" "+r.chart.value] = true // A leftover with the deployed value needs no write.
+			r.recordFill(export, r.chart.value, !r.hasHadValue[export.GetUID()])
 		}
 		if r.refusedKind != "" || retryIsPending {
 			continue
@@ -84,6 +85,14 @@ func (r *deployRun) endSeeding() {
 			delete(r.mayBeSeeded, name)
 		}
 	}
+}
+
+// recordFill records a new export's first value, which endSeeding misses while writes are refused.
+func (r *deployRun) recordFill(export client.Object, value string, isInstall bool) {
+	if isInstall && !r.hasFilled[export.GetUID()] {
+		r.needsNoBake[value] = true
+	}
+	r.hasFilled[export.GetUID()] = true
 }
 
 // recordRestore records that the restored copies are all that is known of the past.
@@ -263,10 +272,7 @@ func (r *deployRun) checkNewValue(configMap *corev1.ConfigMap) {
 	hasNoOtherSource := isMissing && r.store.stableKeys().valueFor(original) == ""
 	export := r.objects["ConfigExport/"+configMap.Labels[v1.LabelExport]]
 	isInstall := isMissing && !r.hasHadValue[export.GetUID()]
-	if isInstall && !r.hasWritten[export.GetUID()] {
-		r.needsNoBake[value] = true // endSeeding misses a new export's first value while writes are refused.
-	}
-	r.hasWritten[export.GetUID()] = true
+	r.recordFill(export, value, isInstall)
 	// A first release has had no rollout, so it replaces an undamaged copy only after a trial.
 	needsTrial := r.store.isAtFirstRelease && !isMissing && r.valueIn(name) != editedValue
 	switch {

@@ -9,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/podread"
 )
 
@@ -50,16 +49,19 @@ func (o *observed) editIntervals() []string {
 }
 
 // editStart returns when an unrepaired edit began. The API server dates only the last edit, and a watching operator
-// would have repaired any earlier one. If the operator missed an edit while a deploy started its pods, the edit counts
-// from the copy's creation. Later, that rule would nearly always name pods that have the right values.
+// would have repaired any earlier one. If the operator wasn't watching, the edit counts from the last status write.
 func (o *observed) editStart() time.Time {
 	last := lastContentWrite(o.object)
-	record := o.export.Status.Delivery
-	podsHaveStarted := record != nil && (record.State == v1.DeliveryBaking || record.State == v1.DeliveryComplete)
-	if o.now.Sub(last) > editNoticeTime && !podsHaveStarted {
-		return o.object.GetCreationTimestamp().Time
+	wasWatching := last.After(o.watchedSince) && o.now.Sub(last) <= editNoticeTime
+	switch {
+	case wasWatching:
+		return last
+	case o.export.Status.Digest == "":
+		return o.object.GetCreationTimestamp().Time // The export has never seen the copy.
+	case last.Before(o.lastStatusWrite()):
+		return last
 	}
-	return last
+	return o.lastStatusWrite()
 }
 
 func haveSameStart(a, b string) bool {

@@ -38,8 +38,9 @@ func checkIndexes(env *command.Env, w command.Conn, namespace, key string, index
 				indexed[at], base.Key)
 		}
 		isUnknown = isUnknown || !isRead
+		indexed = slices.DeleteFunc(slices.Clone(indexed), names.IsObject) // An object replaces an earlier layer's list.
 	}
-	if isUnknown {
+	if isUnknown && len(indexed) > 0 {
 		env.WarnOnce(fmt.Sprintf("the base of %q can't be read; if it has a list at %s, an index doesn't change an item, so send the list with all its items",
 			key, listFields(indexed)))
 	}
@@ -88,15 +89,18 @@ func warnOfRemovals(env *command.Env, bases []patchBase, entry *client.Entry, pa
 	if len(removed)+len(absent) == 0 {
 		return
 	}
+	var reported []string
 	for _, base := range bases {
-		if inherited, _ := filepatch.Removals(fileOf(base.Entry), patch); len(inherited) > 0 {
+		inherited, _ := filepatch.Removals(fileOf(base.Entry), patch)
+		inherited = slices.DeleteFunc(inherited, func(name string) bool { return slices.Contains(reported, name) })
+		if len(inherited) > 0 {
 			env.Warnf("null removes a field only from %q, so readers get the base's value of %s from %q",
 				entry.Key, listFields(inherited), base.Key)
-			return
 		}
+		reported = append(reported, inherited...)
 	}
 	// Scripts remove a JSON field without looking, and expect silence.
-	if len(absent) > 0 && document.FileFormat(fileOf(entry)) != document.JSON {
+	if len(reported) == 0 && len(absent) > 0 && document.FileFormat(fileOf(entry)) != document.JSON {
 		env.Warnf("key %q has no field %s to remove", entry.Key, listFields(absent))
 	}
 }

@@ -97,8 +97,8 @@ func TestPatchRefusesAnIndexOfTheBasesList(t *testing.T) {
 
 func TestPatchChecksEveryEarlierLayer(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("put shop base/app.yaml -", "hosts: [a, b]\npoolSize: 1\nlog.level: info\n", 0, "")
-	g.want("put shop prod/app.yaml -", "region: p\n", 0, "")
+	g.want("put shop base/app.yaml -", "hosts: [a, b]\npoolSize: 1\nlog.level: info\ncodes: []\n", 0, "")
+	g.want("put shop prod/app.yaml -", "region: p\ncodes: {'404': a}\n", 0, "")
 	g.want("put shop eu/app.yaml -", "name: eu\n", 0, "")
 	g.want("settings set --feature-level 8", "", 0, "")
 	g.want("channel set shop eu --layer base/ --layer prod/ --layer eu/", "", 0, "")
@@ -107,6 +107,8 @@ func TestPatchChecksEveryEarlierLayer(t *testing.T) {
 	g.want(patch, `{"poolsize": 2}`, 0, `"poolsize" differs from "poolSize"`)
 	g.want(patch, `{"hosts": null}`, 0, `the base's value of "hosts" from "base/app.yaml"`)
 	g.want(patch, `{"region": null}`, 0, `the base's value of "region" from "prod/app.yaml"`)
+	g.want(patch, `{"region": null, "hosts": null}`, 0, `the base's value of "hosts" from "base/app.yaml"`)
+	g.want(patch, `{"codes": {"500": "b"}}`, 0, "")
 	g.want(patch, `{"log": {"level": "debug"}}`, 0, `is nested as "log.level" in "base/app.yaml"`)
 }
 

@@ -83,6 +83,9 @@ func (n Names) has(name string) bool {
 // IsList reports whether the field with a dotted name is a list.
 func (n Names) IsList(name string) bool { return n.kinds[name] == kindList }
 
+// IsObject reports whether a field holds an object.
+func (n Names) IsObject(name string) bool { return n.kinds[name] == kindObject }
+
 // Indexed returns the fields that a patch addresses by index although the file has no list or object there, such as
 // hosts for {"hosts": {"0": "a"}}. In an overlay, such a patch can't change an item of the base's list.
 func (n Names) Indexed(patchText []byte) []string {
@@ -91,7 +94,7 @@ func (n Names) Indexed(patchText []byte) []string {
 		return nil
 	}
 	return slices.DeleteFunc(n.indexedIn("", patch), func(name string) bool {
-		return n.IsList(name) || n.kinds[name] == kindObject
+		return n.IsList(name) || n.IsObject(name)
 	})
 }
 

@@ -184,6 +184,26 @@ test('a third layer gets the name of the overlay, and a file that the overlay ov
   await page.locator('p').getByText(warning).waitFor();
 });
 
+test('a field of a namesake is promoted, although its layer also has a named overlay', async (t) => {
+  await deploy('both', LAYOUTS.spring, { 'staging/application.yaml': yaml({ retries: 8 }) });
+  const page = await open(t, browser, `${cluster.url}/console/#/environments/both/`);
+  await click(page, 'Promote retries of application.yaml to production');
+  await openTray(page);
+  await publish(page);
+  const promoted = await entry(cluster, 'both/production/application-production.yaml');
+  assert.equal(promoted.text, yaml({ pool: 16, retries: 8 }));
+});
+
+test('the search finds a named overlay beyond the first rows', async (t) => {
+  await deploy('searched', LAYOUTS.spring);
+  const earlierKeys = Array.from({ length: 520 }, (_, i) => [`base/0${i}`, 'x']);
+  await commit(cluster, 'searched', Object.fromEntries(earlierKeys));
+  const page = await open(t, browser, `${cluster.url}/console/#/environments/searched/`);
+  await page.getByLabel('Find a key, field or value').fill('application-prod');
+  await shows(page, 'pool', '16');
+  await shows(page, 'retries', '3');
+});
+
 test('a commit between the reads of the pairs and the keys still shows', async (t) => {
   await deploy('raced', LAYOUTS.spring, { 'eu/region': 'eu' });
   const page = await open(t, browser, `${cluster.url}/console/`);

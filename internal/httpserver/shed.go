@@ -65,8 +65,8 @@ const shedInterval = slowAfter / 5
 // them together would exceed the memory limit.
 func (c *Connections) maxDetachedWrites() int { return c.maxServed() / 2 }
 
-// sendPermits returns how many detached streams may begin to send within slowAfter. Until then they can't be shed,
-// so they must fit into the memory that is still free when the node notices pressure.
+// sendPermits returns how many detached streams may begin to send within slowAfter. Shedding needs about that
+// long, so they must fit into the memory that is still free when the node notices pressure.
 func (c *Connections) sendPermits() int { return max(c.maxDetachedWrites()/4, 1) }
 
 // mustDelaySends reports whether memory is short, and many writes are blocked. The node sheds their clients then, and

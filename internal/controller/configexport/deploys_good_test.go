@@ -75,9 +75,12 @@ func (r *deployRun) recordCopyChange(name string) {
 }
 
 // recordUndo records a kubectl rollout undo, which may take back a deploy or a restart.
-func (r *deployRun) recordUndo() {
+func (r *deployRun) recordUndo(usedCopy string) {
 	r.mayFail = true
 	r.wasUndone = true
+	if candidate := r.store.lastRolloutKeys().value; r.store.isRollingOut() && r.valueIn(usedCopy) == candidate {
+		r.wasWithdrawn[candidate] = true // The operator may see the undo only after the next deploy.
+	}
 	r.mayNeedManualRestart = true
 	for name := range r.written {
 		r.recordCopyChange(name)

@@ -79,7 +79,7 @@ func (r *deployRun) undoDeployment(index int) {
 	deployment.Spec.Template = *previous.Spec.Template.DeepCopy()
 	deployment.Annotations = maps.Clone(previous.Annotations)
 	r.edit("UNDO", deployment)
-	r.recordUndo()
+	r.recordUndo(r.usedCopy(index))
 	if r.usedCopy(index) != earlierCopy {
 		r.mayBeSeeded[r.usedCopy(index)] = true // The manual says that a second undo counts as a deploy.
 	}

@@ -53,12 +53,7 @@ func (o *observed) editIntervals() []string {
 func (o *observed) editStart() time.Time {
 	last := lastContentWrite(o.object)
 	wasWatching := last.After(o.watchedSince) && o.now.Sub(last) <= editNoticeTime
-	switch {
-	case wasWatching:
-		return last
-	case o.export.Status.Digest == "":
-		return o.object.GetCreationTimestamp().Time // The export has never seen the copy.
-	case last.Before(o.lastStatusWrite()):
+	if wasWatching || last.Before(o.lastStatusWrite()) {
 		return last
 	}
 	return o.lastStatusWrite()

@@ -201,7 +201,11 @@ func (r *reconciler) switchCopy(ctx context.Context, g *group, o *observed, hasS
 		if err != nil {
 			return err
 		}
-		o.recordSeed(d, followsDelivery)
+		leavesEdit, err := r.leavesEditedCopy(ctx, o)
+		if err != nil {
+			return err
+		}
+		o.recordSeed(d, followsDelivery, leavesEdit)
 	} else {
 		d.status.AdoptsCopy = g.copyFacts(o).Adopts()
 	}
@@ -339,7 +343,7 @@ func (r *reconciler) followsDelivery(ctx context.Context, o *observed) (bool, er
 }
 
 // recordSeed completes the status of a delivery that has the seed's digest and restarts.
-func (o *observed) recordSeed(d *delivery, followsDelivery bool) {
+func (o *observed) recordSeed(d *delivery, followsDelivery, leavesEdit bool) {
 	status := &d.status
 	status.Changes = 1
 	status.SourceHash = o.sourceHash()
@@ -350,7 +354,7 @@ func (o *observed) recordSeed(d *delivery, followsDelivery bool) {
 	isOlder := func(name v1.Workload) bool { return o.predatesExport(o.workloads[name].object) }
 	verdict.RecordSeed(status.Delivery, verdict.Seed{
 		Digest:           status.Digest,
-		PodsMayDiffer:    len(d.toRestart) > 0 || o.mayRunThirdCopy(),
+		PodsMayDiffer:    len(d.toRestart) > 0 || leavesEdit || o.mayRunThirdCopy(),
 		IsFirst:          !o.hasHadContent(),
 		FollowsDelivery:  followsDelivery && status.Digest != o.export.Status.Digest,
 		HasOlderWorkload: slices.ContainsFunc(o.existingWorkloads(), isOlder),

@@ -1,15 +1,18 @@
 package configexport
 
 import (
+	"context"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
-// While no operator runs, people can change a copy or a workload and change it again, so that only the pods show the
-// first change. The export's last status write bounds that time, because each reconcile has read both.
+// While an export is paused or no operator runs, people can change a copy or a workload and change it again, so that
+// only the pods show the first change. The export's last status write bounds the operator's absence.
 
 // lastStatusWrite returns when the export's status was last written, or else when the export was created.
 func (o *observed) lastStatusWrite() time.Time {
@@ -22,14 +25,28 @@ func (o *observed) lastStatusWrite() time.Time {
 	return last
 }
 
-// mayHaveMissedUndo reports whether a workload may have left its template's copy and returned while no operator ran.
-func (o *observed) mayHaveMissedUndo() bool {
-	return o.hasCopyPerTemplate() && o.lastStatusWrite().Before(o.watchedSince)
+// mayRunOtherCopy reports whether a pod reads another copy whose content is unknown. With a copy for each template,
+// every deploy leaves old pods on another copy, and the export knows its content unless it missed the pod's creation.
+func (o *observed) mayRunOtherCopy(pod *corev1.Pod) bool {
+	if o.export.Spec.CopyOf == "" || trial.Uses(&pod.Spec, o.export) {
+		return false
+	}
+	created := pod.CreationTimestamp.Time
+	wasPaused := recordedReason(o.export) == v1.ReasonSyncPaused
+	wasAbsent := o.lastStatusWrite().Before(o.watchedSince) && !created.After(o.watchedSince)
+	missedCreation := !created.Before(o.lastStatusWrite()) && (wasPaused || wasAbsent)
+	return !o.hasCopyPerTemplate() || missedCreation
 }
 
-// isFromMissedUndo reports whether a pod was created with another template's copy while no operator ran.
-func (o *observed) isFromMissedUndo(pod *corev1.Pod) bool {
-	created := pod.CreationTimestamp.Time
-	wasUnwatched := !created.Before(o.lastStatusWrite()) && !created.After(o.watchedSince)
-	return o.mayHaveMissedUndo() && wasUnwatched && !trial.Uses(&pod.Spec, o.export)
+// leavesEditedCopy reports whether the export is about to switch away from a copy with an edit that it hasn't repaired.
+// The old pods may then run that edit.
+func (r *reconciler) leavesEditedCopy(ctx context.Context, o *observed) (bool, error) {
+	if !o.needsSwitch() || o.export.Status.Digest == "" {
+		return false, nil
+	}
+	recorded := *o.export
+	recorded.Spec.TemplateHash = recorded.Status.TemplateHash
+	key := client.ObjectKey{Namespace: o.export.Namespace, Name: trial.ObjectName(&recorded)}
+	old, err := r.readObject(ctx, key, o.target().kind)
+	return old != nil && o.digestOf(old) != o.export.Status.Digest, err
 }

@@ -9,7 +9,7 @@ import (
 
 // An update replaces the pods that show what a workload was like before. So the attempt keeps each workload's origin
 // among the pods' histories. Name is the hash of its pod template. StartTime is when its longest-running pod last
-// started.
+// started. Lapses is 1 if a pod had lost its readiness within the last bake.
 
 func originOwner(w *Workload) string { return w.String() + " before the update" }
 
@@ -20,7 +20,22 @@ func (d *decider) recordOrigin(w *Workload) {
 	if len(pods) > 0 {
 		origin.StartTime = statusTime(d.now.Add(-longestRun(pods, d.now)))
 	}
+	if w.hasPod(d.hadRecentLapse) {
+		origin.Lapses = 1
+	}
 	d.recordHistories(origin.Owner, []trackedPod{{Pod: new(Pod), history: origin}})
+}
+
+// hadRecentLapse reports whether p is in a lapse, or has got ready within the last bake and long after its start.
+func (d *decider) hadRecentLapse(p *Pod) bool {
+	gotReadyLate := p.Since.Sub(p.Started) >= min(startMargin+d.usualStart(), d.offer.timeout)
+	return p.WasReady || (p.Ready && gotReadyLate && d.now.Sub(p.Since) <= d.offer.bake)
+}
+
+// wasSteady reports whether w's pods are known to have stayed ready before the update.
+func (d *decider) wasSteady(w *Workload) bool {
+	origin := d.originOf(w)
+	return origin != nil && origin.Lapses == 0
 }
 
 // originOf returns w's origin, or nil. Operators up to 0.10.0 record no origin.

@@ -43,7 +43,7 @@ func MayStartWithout(pod *corev1.Pod, export *v1.ConfigExport, created time.Time
 // margin, because a workload that the restart rightly left out may start its pods just afterwards.
 func BeforeRestart(pod *corev1.Pod, export *v1.ConfigExport) bool {
 	restarted := export.Status.RestartedTime
-	if restarted == nil || stamp.IsFor(export, pod.Annotations, export.Status.Digest) {
+	if restarted == nil || stamp.IsForObject(export, pod.Annotations) {
 		return false
 	}
 	return startedBefore(pod, export, restarted.Truncate(time.Second).Add(time.Second))

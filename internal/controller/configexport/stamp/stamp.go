@@ -67,4 +67,11 @@ func IsFor(export *v1.ConfigExport, annotations map[string]string, digest string
 	return strings.Contains(annotations[Key(export)], contentPart(digest))
 }
 
+// IsForObject reports whether annotations record a restart for the current content of the export's current object.
+// kubectl apply leaves the annotation in later pod templates, whose own copies may have had other content.
+func IsForObject(export *v1.ConfigExport, annotations map[string]string) bool {
+	isSameCopy := strings.Contains(annotations[Key(export)], export.Spec.TemplateHash)
+	return isSameCopy && IsFor(export, annotations, export.Status.Digest)
+}
+
 func contentPart(digest string) string { return fmt.Sprintf("-%.16s-", digest) }

@@ -26,9 +26,10 @@ func (d *decider) recordOrigin(w *Workload) {
 	d.recordHistories(origin.Owner, []trackedPod{{Pod: new(Pod), history: origin}})
 }
 
-// hadRecentLapse reports whether p is in a lapse, or has got ready within the last bake and long after its start.
+// hadRecentLapse reports whether p is in a lapse, or has got ready within the last bake and long after its start. A
+// slow start looks the same, and only excuses one lapse.
 func (d *decider) hadRecentLapse(p *Pod) bool {
-	gotReadyLate := p.Since.Sub(p.Started) >= min(startMargin+d.usualStart(), d.offer.timeout)
+	gotReadyLate := p.Since.Sub(p.Started) >= startMargin
 	return p.WasReady || (p.Ready && gotReadyLate && d.now.Sub(p.Since) <= d.offer.bake)
 }
 

@@ -59,6 +59,7 @@ func (r *deployRun) undoRollout() {
 	}
 	r.logf("UNDO the rollout")
 	r.store.putChannel(undone)
+	r.hasUnseenEdit = true
 	r.recordWithdrawal()
 	r.mayFail = true
 	r.needsNoBake[r.store.stableKeys().value] = true

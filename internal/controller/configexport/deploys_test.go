@@ -138,7 +138,7 @@ type deployRun struct {
 	lastRefusal       time.Time
 	writesUntilKill   int
 	operatorDownUntil time.Time
-	// hasUnseenEdit is set from a person's change of an object until the exports' next reconcile.
+	// hasUnseenEdit is set from a person's change of an object or the channel until the exports' next reconcile.
 	hasUnseenEdit bool
 
 	deliveries int

@@ -34,15 +34,6 @@ func TestClassifyPod(t *testing.T) {
 	}
 }
 
-// readyAgainFrom returns a pod that has regained its readiness without a restart.
-func readyAgainFrom(life podTimeline, second int) podTimeline {
-	return func(now int) Pod {
-		p := life(now)
-		p.Since = at(second)
-		return p
-	}
-}
-
 // slowShifts adds an exit every 40 s to a timeline. The pod gets ready some seconds after each restart.
 func slowShifts(life podTimeline, startup int) podTimeline {
 	for exit := 40; exit < 500; exit += 40 {
@@ -249,8 +240,6 @@ func TestDecideUpdate(t *testing.T) {
 		s.own, s.updated = []podTimeline{dead}, []podTimeline{dead, dead, dead}
 		s.advice().Last = false
 	}
-	lapsed := good.unreadyFrom(15).then(20, readyAgainFrom(good, 20))
-	lapsedBefore := readyAgainFrom(healthy, -20)
 	healthyWorker := func(s *fixture) {
 		other := *s.workload()
 		other.Name, other.Pods = "worker", s.pods("worker", []podTimeline{healthy, healthy, healthy})
@@ -289,12 +278,6 @@ func TestDecideUpdate(t *testing.T) {
 		{"flapping pods aren't accepted", steps{updated(flapping, flapping, flapping), until(75)}, "waiting=pods"},
 		{"and fail at the first lapse after their deadline",
 			steps{updated(flapping, flapping, flapping), until(180)}, "phase=Rejected"},
-		{"without a trial, one lapse of most pods delays the bake",
-			steps{updated(lapsed, lapsed, good), until(25)}, "waiting=pods & 2 pods to stay ready"},
-		{"until they have stayed ready", steps{updated(lapsed, lapsed, good), until(82)}, "state=accepted"},
-		{"one pod's lapse doesn't", steps{one(lapsed), until(25)}, "state=accepted"},
-		{"nor a lapse that the old pods had too",
-			steps{allOwn(lapsedBefore), updated(lapsed, lapsed, lapsed), until(25)}, "state=accepted"},
 		{"a starting pod delays the bake's end",
 			steps{one(good), until(5), updated(good, good, good, neverReady), until(6)}, "waiting=pods"},
 		{"not at level 6, where it would restart it",

@@ -27,7 +27,7 @@
 // template has its own copy, and old_copies.go lets Kubernetes delete the earlier ones.
 //
 // Package verdict says when a change is delivered. evidence.go collects its input. Package podread says
-// whether a pod may have read earlier content.
+// whether a pod may have read earlier content. unwatched.go finds the changes that the operator may have missed.
 //
 // A group's first export owns each trial's ReplicaSet, and that owns the copies of the candidate, so
 // Kubernetes removes them all. The export also owns the failed trial pod that it keeps.

@@ -27,7 +27,7 @@ func (d *decider) recordOrigin(w *Workload) {
 }
 
 // hadRecentLapse reports whether p is in a lapse, or has got ready within the last bake and long after its start. A
-// slow start looks the same, and only excuses one lapse.
+// slow start looks the same, and then the update ignores one lapse of each pod.
 func (d *decider) hadRecentLapse(p *Pod) bool {
 	gotReadyLate := p.Since.Sub(p.Started) >= startMargin
 	return p.WasReady || (p.Ready && gotReadyLate && d.now.Sub(p.Since) <= d.offer.bake)

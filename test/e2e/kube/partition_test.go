@@ -77,6 +77,17 @@ func (s *suite) awaitEndpoints(t *testing.T, namespace string, members ...placem
 	})
 }
 
+// awaitExclusion waits until the operator has marked a pod as silent while the pod is Ready. The Service's endpoints
+// alone don't show that, because a member also fails its readiness probe for some seconds after an earlier partition.
+func (s *suite) awaitExclusion(t *testing.T, name string) {
+	t.Helper()
+	s.await(t, "the operator to exclude "+name, fixtureTimeout, func(context.Context) (bool, any) {
+		pod := s.pod(t, testNamespace, name)
+		isMarked := pod.Annotations[v1.AnnotationSilentSince] != ""
+		return isMarked && podReady(pod), []any{pod.Annotations, pod.Status.Conditions}
+	})
+}
+
 // awaitEvictable waits until the PDB admits, or refuses, a dry run of a pod's eviction.
 func (s *suite) awaitEvictable(t *testing.T, pod string, want bool) {
 	t.Helper()
@@ -140,11 +151,9 @@ func (s *suite) excludeAndRestore(t *testing.T, role string, lost placement, oth
 	before := s.pod(t, testNamespace, lost.pod)
 	heal := s.partition(t, lost, others...)
 	began := time.Now()
+	s.awaitExclusion(t, lost.pod)
 	s.awaitEndpoints(t, testNamespace, others...)
 	s.recordMeasurement(role+" cut off -> out of the Service", time.Since(began))
-	if got := s.pod(t, testNamespace, lost.pod).Annotations; got[v1.AnnotationSilentSince] == "" {
-		t.Errorf("%s has the annotations %v, want %s", lost.pod, got, v1.AnnotationSilentSince)
-	}
 	sample := &fixture{suite: s, t: t, namespace: testNamespace}
 	sample.awaitReason(v1.ConditionMembersReady, v1.ReasonMemberStale, lost.pod)
 

@@ -278,7 +278,7 @@ var changesNoFile = []string{
 	"members transfer", "members verify", "protect", "purge", "readers leave", "readers list", "readers wait",
 	"release create", "release delete", "release list", "release prune", "render", "rollout approve",
 	"rollout promote", "rollout start", "rollout status", "rollout undo", "rollout wait", "rollout withdraw",
-	"schema delete", "schema get", "schema list", "schema set", "settings get", "settings reset", "settings set",
+	"schema delete", "schema get", "schema list", "schema set", "search", "settings get", "settings reset", "settings set",
 	"status", "usage", "version", "wait", "watch", "whoami",
 }
 

@@ -85,7 +85,8 @@ var Habits = []Habit{
 	{Command, "conclave", "put set write add update replace mk", toPutValue + "\n" + toPutFile +
 		"\nFor a JSON value, add --type application/json."},
 	{Command, "conclave", "create apply upload load", toPutValue + "\n" + toPutFile + "\n" + toImport},
-	{Command, "conclave", "list ls keys tree find search range", toList + "\n" + toNamespaces},
+	{Command, "conclave", "list ls keys tree range", toList + "\n" + toNamespaces},
+	{Command, "conclave", "search find grep", "To find a text in all keys and values, run: {conclave} search TEXT\n" + toList},
 	{Command, "conclave", "delete del rm remove unset rmdir", toDelete},
 	{Command, "conclave", "kv key secret configmap cm", toGet + "\n" + toPutValue + "\n" + toList},
 	{Command, "conclave", "namespace namespaces ns mkdir secrets", "The first write creates a namespace. " + toNamespaces},

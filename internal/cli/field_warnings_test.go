@@ -278,8 +278,8 @@ var changesNoFile = []string{
 	"members transfer", "members verify", "protect", "purge", "readers leave", "readers list", "readers wait",
 	"release create", "release delete", "release list", "release prune", "render", "rollout approve",
 	"rollout promote", "rollout start", "rollout status", "rollout undo", "rollout wait", "rollout withdraw",
-	"schema delete", "schema get", "schema list", "schema set", "search", "settings get", "settings reset", "settings set",
-	"status", "usage", "version", "wait", "watch", "whoami",
+	"schema delete", "schema get", "schema list", "schema set", "search", "settings get", "settings reset",
+	"settings set", "status", "usage", "version", "wait", "watch", "whoami",
 }
 
 // otherWriters lists the commands that change keys, but aren't in the table.

@@ -108,6 +108,7 @@ const (
 	ReasonReplaced         = "Replaced"
 	ReasonConfigMapMissing = "ConfigMapMissing"
 	ReasonSecretMissing    = "SecretMissing"
+	ReasonImportMissing    = "ImportMissing"
 	ReasonKeyNotSensitive  = "KeyNotSensitive"
 	ReasonDataInvalid      = "DataInvalid"
 )

@@ -25,6 +25,8 @@ var notRenamed = map[string][]string{
 	},
 	"ConfigSet": {
 		"data", "dataFrom/prefix", "mediaTypes", "message", "namespace", "prefix", "schemas",
+		// An import usually names the channel of another team's kustomization.
+		"imports",
 		// kustomize can't follow a path through the keys of a map.
 		"secretData",
 		// It names an earlier ConfigSet. With a new nameSuffix, kustomize would make the ConfigSet replace itself.

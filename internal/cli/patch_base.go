@@ -157,7 +157,8 @@ func readBases(env *command.Env, w command.Conn, namespace, key string) (bases [
 			break
 		}
 	}
-	baseKeys, isPair := layered.FindBases(key, stacks, exists, list)
+	finder := layered.BaseFinder{Declared: stacks, Exists: exists, List: list}
+	baseKeys, isPair := finder.Find(key)
 	for _, baseKey := range baseKeys {
 		bases = append(bases, patchBase{Entry: entries[baseKey], isPair: isPair})
 	}

@@ -33,7 +33,7 @@ func TestOnlyLayeredKnowsTheBase(t *testing.T) {
 				}
 			case *ast.SelectorExpr:
 				if n.Sel.Name == "BaseKey" && !slices.Contains(releasedCallers, f.Path) {
-					t.Errorf("%s: BaseKey knows no channels and no pairs; call layered.FindBases", tree.position(n))
+					t.Errorf("%s: BaseKey knows no channels and no pairs; use layered.BaseFinder", tree.position(n))
 				}
 			}
 		}

@@ -28,29 +28,37 @@ func LooksLikeBase(folder string) bool {
 	return slices.Contains(UsualBaseNames, strings.ToLower(path.Base(folder)))
 }
 
-// MaxBaseKeys is the number of keys beyond which the list function of FindBases may give up.
+// MaxBaseKeys is the number of keys beyond which BaseFinder.List may give up.
 const MaxBaseKeys = 1000
 
-// FindBases returns the keys that a key overrides. They are its namesakes in earlier layers, the nearest first, or else
-// the base of its pair. exists reports whether a key exists. list returns the sorted keys of a folder, or nil if they
-// are unknown. FindBases calls list only for a file that is named for its layer.
-func FindBases(
-	key string, declared []Stack, exists func(key string) bool, list func(folder string) []string,
-) (bases []string, isPair bool) {
-	isInBase := slices.ContainsFunc(strings.Split(FolderOf(key), "/"), IsAssumedBase)
-	stacks := slices.DeleteFunc(StacksOf(key, declared), func(s Stack) bool { return s.IsAssumed })
-	if !isInBase {
-		// A declared layer, such as app/, may hold app/base/ and app/prod/. So the assumed stacks always follow.
-		assumed := StacksOf(key, nil)
-		slices.Reverse(assumed) // The innermost comes first.
-		stacks = append(stacks, assumed...)
-	}
+// BaseFinder finds the keys that other keys override. It lists each folder at most once.
+type BaseFinder struct {
+	Declared []Stack
+	// Exists reports whether a key exists.
+	Exists func(key string) bool
+	// List returns the sorted keys of a folder, or nil if they are unknown. It is called only for a file that is named
+	// for its layer. If List is nil, no key has a pair.
+	List func(folder string) []string
+
+	indexes map[string]baseIndex
+}
+
+// Find returns the keys that a key overrides. They are its namesakes in earlier layers, the nearest first, or else the
+// base of its pair.
+func (f *BaseFinder) Find(key string) (bases []string, isPair bool) {
+	stacks := f.overlayStacks(key)
+	// Many channels may share the earlier layers, and Exists may take a request.
+	var absent []string
 	for _, stack := range stacks {
 		at := stack.LayerIndex(key)
 		name := strings.TrimPrefix(key, stack.Layers[at])
 		for _, earlier := range slices.Backward(stack.Layers[:at]) {
-			if exists(earlier + name) {
-				bases = append(bases, earlier+name)
+			switch namesake := earlier + name; {
+			case slices.Contains(absent, namesake):
+			case f.Exists(namesake):
+				bases = append(bases, namesake)
+			default:
+				absent = append(absent, namesake)
 			}
 		}
 		if len(bases) > 0 {
@@ -58,14 +66,43 @@ func FindBases(
 		}
 	}
 	for _, stack := range stacks {
-		if !stack.hasNamedOverlay(key) {
+		if f.List == nil || !stack.hasNamedOverlay(key) {
 			continue
 		}
-		keys := list(stack.Layers[0])
-		base := pairedBase(stack, key, keys, bySpelling(keys))
-		if base != "" && exists(base) {
-			return []string{base}, true
+		baseLayer, layer := stack.Layers[0], stack.Layers[stack.LayerIndex(key)]
+		name, isPaired := f.indexOf(baseLayer).pairedName(layer, key[len(layer):])
+		if isPaired && f.Exists(baseLayer+name) {
+			return []string{baseLayer + name}, true
 		}
 	}
 	return nil, false
+}
+
+// overlayStacks returns the stacks in which a key is an overlay: the declared ones, and then the assumed ones, the
+// innermost first. A declared layer, such as app/, may hold app/base/ and app/prod/. So the assumed stacks always
+// follow, unless the key is in a base/.
+func (f *BaseFinder) overlayStacks(key string) (stacks []Stack) {
+	for _, stack := range f.Declared {
+		if stack.LayerIndex(key) > 0 {
+			stacks = append(stacks, stack)
+		}
+	}
+	declared := len(stacks)
+	for folder := range foldersOf(key) {
+		if IsAssumedBase(folder) {
+			return stacks[:declared]
+		}
+		stacks = slices.Insert(stacks, declared, Stack{Layers: []string{AssumedBaseOf(folder), folder}})
+	}
+	return stacks
+}
+
+func (f *BaseFinder) indexOf(baseLayer string) baseIndex {
+	if f.indexes == nil {
+		f.indexes = map[string]baseIndex{}
+	}
+	if _, isKnown := f.indexes[baseLayer]; !isKnown {
+		f.indexes[baseLayer] = newBaseIndex(baseLayer, f.List(baseLayer))
+	}
+	return f.indexes[baseLayer]
 }

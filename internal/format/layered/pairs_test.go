@@ -48,7 +48,7 @@ func TestPairedOverlayOverridesNamesakeOfLaterLayer(t *testing.T) {
 	}
 }
 
-func TestFindBases(t *testing.T) {
+func TestBaseFinder(t *testing.T) {
 	keys := strings.Fields("app/base/db.yaml base/app/prod/db.yaml base/log.yaml common/a.json eu/a.json shared/db.yaml")
 	declared := []Stack{{Layers: []string{"common/", "eu/", "live/"}}, {Layers: []string{"shared/", "app/"}}}
 	exists := func(key string) bool { return slices.Contains(keys, key) }
@@ -64,22 +64,24 @@ func TestFindBases(t *testing.T) {
 	} {
 		list := func(folder string) []string {
 			if strings.HasSuffix(want, "false") {
-				t.Errorf("FindBases(%q) lists %q, want no listing", key, folder)
+				t.Errorf("Find(%q) lists %q, want no listing", key, folder)
 			}
 			return slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !strings.HasPrefix(key, folder) })
 		}
-		bases, isPair := FindBases(key, declared, exists, list)
+		finder := BaseFinder{Declared: declared, Exists: exists, List: list}
+		bases, isPair := finder.Find(key)
 		if got := fmt.Sprintf("%s %v", strings.Join(bases, " "), isPair); got != want {
-			t.Errorf("FindBases(%q) = %q, want %q", key, got, want)
+			t.Errorf("Find(%q) = %q, want %q", key, got, want)
 		}
 	}
 }
 
-func TestFindBasesAgreesWithReleasedBaseKey(t *testing.T) {
+func TestBaseFinderAgreesWithReleasedBaseKey(t *testing.T) {
 	for _, key := range []string{"app/prod/db", "app/prod/eu/db", "app/base/db", "app/db", "web/prod/db"} {
 		exists := func(key string) bool { return strings.HasPrefix(key, "app/base/") }
-		if got, _ := FindBases(key, nil, exists, nil); strings.Join(got, " ") != document.BaseKey(key, "app/base/") {
-			t.Errorf("FindBases(%q) = %q, want %q", key, got, document.BaseKey(key, "app/base/"))
+		finder := BaseFinder{Exists: exists}
+		if got, _ := finder.Find(key); strings.Join(got, " ") != document.BaseKey(key, "app/base/") {
+			t.Errorf("Find(%q) = %q, want %q", key, got, document.BaseKey(key, "app/base/"))
 		}
 	}
 }

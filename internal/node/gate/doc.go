@@ -45,6 +45,7 @@
 //	approval.go        who may approve a rollout, or change a channel that has approvers
 //	syntax.go          the warning for a written file that doesn't parse
 //	fields.go          the check for field warnings
+//	fields_limits.go   the keys and the memory that such a check may take
 //	fields_writes.go   the field warnings of each kind of write and dry run
 //	owner.go           the warning for a write to a ConfigSet's key
 //	access.go          changes of access rules, and questions about them

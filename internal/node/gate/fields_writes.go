@@ -86,7 +86,9 @@ func (c *Call) warnOfRollbackFields(ctx context.Context, view *config.View, roll
 	for isLastPage := false; !isLastPage; {
 		page, err := view.Diff(rollback.Namespace, o)
 		if err != nil || ctx.Err() != nil {
-			return // A part of the change could cause false warnings.
+			clear(check.values) // A part of the change could cause false warnings.
+			check.skip(rollback.Prefix, "the member couldn't list all changes; use conclave check")
+			break
 		}
 		for _, difference := range page.Differences {
 			check.add(difference.Key, difference.After)

@@ -57,6 +57,8 @@ type Gate struct {
 	requests, streams atomic.Int64
 	// bodies and replies count bytes. parsers counts the requests that parse stored values.
 	bodies, replies, parsers *semaphore.Weighted
+	// fieldChecks limits the field checks in progress.
+	fieldChecks *semaphore.Weighted
 	// reverts limits the reverts in progress.
 	reverts *semaphore.Weighted
 	// shortfalls lets one request at a time build a table of a namespace's released versions.
@@ -107,6 +109,8 @@ func New(o Options) (*Gate, error) {
 		largeReads: semaphore.NewWeighted(MaxLargeReads),
 		reverts:    semaphore.NewWeighted(MaxReverts),
 		shortfalls: semaphore.NewWeighted(1),
+
+		fieldChecks: semaphore.NewWeighted(maxFieldChecks),
 	}, nil
 }
 

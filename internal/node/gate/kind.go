@@ -87,7 +87,7 @@ func (c *Call) kindMistake(w writtenValue) string {
 	mayRead := func(key string) bool {
 		return c.May(access.Need{Right: access.Read, Namespace: w.namespace, Name: key})
 	}
-	base, hasBase := w.base(c.request.WantsFieldWarnings)
+	base, hasBase := w.base()
 	if hasBase && mayRead(base.Key) {
 		baseKind := kindOf(base)
 		if baseKind == kind {
@@ -127,29 +127,43 @@ func overlayKindMistake(value document.Part, kind valuekind.Kind, base document.
 	return fmt.Sprintf("is %s, but overrides %s in %+.100q; check that its readers expect that", kind, baseKind, base.Key)
 }
 
-// base returns the value that the key overrides. The base of a pair counts only with findsPair, because finding it
-// takes a listing, which is too costly for every write.
-func (w writtenValue) base(findsPair bool) (base document.Part, found bool) {
-	var stacks []layered.Stack
-	for _, channel := range w.view.Channels(w.namespace) {
-		stacks = append(stacks, layered.Stack{Layers: channel.Policy.Layers})
-	}
-	exists := func(key string) bool {
-		_, exists := w.lookUp(key)
-		return exists
-	}
-	list := func(folder string) []string {
-		if !findsPair {
-			return nil
-		}
-		keys, _ := rendercache.KeysOf(w.view, w.namespace, []string{folder}, w.view.Revision, layered.MaxBaseKeys)
-		return keys
-	}
-	bases, _ := layered.FindBases(w.Key, stacks, exists, list)
+// base returns the value that the key overrides.
+func (w writtenValue) base() (base document.Part, found bool) {
+	bases, _ := w.bases.Find(w.Key)
 	if len(bases) == 0 {
 		return document.Part{}, false
 	}
 	return w.lookUp(bases[0])
+}
+
+// newSurroundings returns the surroundings of a write's values. The base of a pair counts only if the request wants
+// field warnings, because finding it takes a listing, which is too costly for every write.
+func (c *Call) newSurroundings(view *config.View, namespace string, lookUp lookUpFunc) *surroundings {
+	s := &surroundings{namespace: namespace, lookUp: lookUp}
+	s.bases.Declared = stacksOf(view, namespace)
+	s.bases.Exists = func(key string) bool {
+		_, exists := lookUp(key)
+		return exists
+	}
+	if c.request.WantsFieldWarnings {
+		s.bases.List = func(folder string) []string {
+			keys, _ := rendercache.KeysOf(view, namespace, []string{folder}, view.Revision, layered.MaxBaseKeys)
+			return keys
+		}
+	}
+	return s
+}
+
+// stacksOf returns the layers of a namespace's channels.
+func stacksOf(view *config.View, namespace string) []layered.Stack {
+	channels := view.Channels(namespace)
+	stacks := make([]layered.Stack, 0, len(channels))
+	for _, channel := range channels {
+		if len(channel.Policy.Layers) > 0 {
+			stacks = append(stacks, layered.Stack{Reader: channel.Name, Layers: channel.Policy.Layers})
+		}
+	}
+	return stacks
 }
 
 func partOf(entry *config.Entry) document.Part {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/layered"
 	"github.com/conclave-dev/conclave/internal/format/schemalint"
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/internal/format/valuekind"
@@ -20,16 +21,23 @@ import (
 
 // This file warns of writes that the store accepts, but that probably don't mean what their author intended.
 
-// writtenValue is a value that a write or a dry run stores, with its surroundings.
+// writtenValue is a value that a write or a dry run stores.
 type writtenValue struct {
 	document.Part
-	view      *config.View
-	namespace string
+	*surroundings
 	// old is the entry that the value replaces, or nil.
 	old *config.Entry
-	// lookUp returns another key's value after the write.
-	lookUp func(key string) (value document.Part, found bool)
 }
+
+// surroundings has what all values of one write share.
+type surroundings struct {
+	namespace string
+	lookUp    lookUpFunc
+	bases     layered.BaseFinder
+}
+
+// lookUpFunc returns a key's value after a write.
+type lookUpFunc func(key string) (value document.Part, found bool)
 
 // warnOfMeaning adds a Conclave-Warning for each probable mistake in a revision's values.
 func (c *Call) warnOfMeaning(revisionNumber uint64) {
@@ -38,21 +46,25 @@ func (c *Call) warnOfMeaning(revisionNumber uint64) {
 	if c.request.ReplyHeader == nil || revision == nil {
 		return
 	}
+	var around *surroundings
+	lookUp := func(key string) (document.Part, bool) {
+		other, _ := view.GetAt(around.namespace, key, revisionNumber)
+		if other == nil {
+			return document.Part{}, false
+		}
+		return partOf(other), true
+	}
 	warnings := 0
 	for change := range revision.Changes() {
 		entry := change.Entry
 		if entry.Deleted() {
 			continue
 		}
-		old, _ := view.GetAt(change.Namespace, entry.Key, revisionNumber-1) // Pruned history counts as no value.
-		lookUp := func(key string) (document.Part, bool) {
-			other, _ := view.GetAt(change.Namespace, key, revisionNumber)
-			if other == nil {
-				return document.Part{}, false
-			}
-			return partOf(other), true
+		if around == nil { // A revision changes one namespace.
+			around = c.newSurroundings(view, change.Namespace, lookUp)
 		}
-		value := writtenValue{Part: partOf(entry), view: view, namespace: change.Namespace, old: old, lookUp: lookUp}
+		old, _ := view.GetAt(change.Namespace, entry.Key, revisionNumber-1) // Pruned history counts as no value.
+		value := writtenValue{Part: partOf(entry), surroundings: around, old: old}
 		for _, mistake := range c.probableMistakes(value) {
 			c.request.ReplyHeader.Add("Conclave-Warning", fmt.Sprintf("key %+.100q %s", entry.Key, mistake))
 			warnings++
@@ -81,9 +93,10 @@ func (c *Call) findMistakes(view *config.View, txn config.Txn, found *Inspection
 		}
 		return partOf(stored), true
 	}
+	around := c.newSurroundings(view, txn.Namespace, lookUp)
 	for _, key := range keys {
 		old := view.Get(txn.Namespace, key)
-		value := writtenValue{Part: puts[key], view: view, namespace: txn.Namespace, old: old, lookUp: lookUp}
+		value := writtenValue{Part: puts[key], surroundings: around, old: old}
 		for _, mistake := range c.probableMistakes(value) {
 			found.Add(config.Finding{Kind: config.FindingRender, Warning: true, Key: key, Message: "the key " + mistake})
 		}

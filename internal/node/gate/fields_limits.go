@@ -1,0 +1,126 @@
+package gate
+
+import (
+	"slices"
+
+	"github.com/conclave-dev/conclave/internal/format/layered"
+	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+// This file bounds the keys that a field check lists, and the memory that it takes.
+
+const (
+	// maxFieldChecks limits the field checks that run at once.
+	maxFieldChecks = 2
+	// maxFieldKeys limits the keys that one check lists, whether the caller may read them or not.
+	maxFieldKeys = 10_000
+	// maxFieldBytes limits each file that is checked, because a parser can't be interrupted.
+	maxFieldBytes = 128 << 10
+	// maxKeptBytes limits the lists of documents and pairs that one check builds. That is about 35,000 documents, more
+	// than a member checks within warningBudget.
+	maxKeptBytes = 16 << 20
+	// keptBytesStep is the size of each reservation for those lists. The first step needs none.
+	keptBytesStep = 1 << 20
+)
+
+// checkMemory counts the memory of one field check against the member's.
+type checkMemory struct {
+	// member is nil if the member has no memory limit.
+	member document.Reserve
+	// wasRefused is set once the member has refused a reservation. The merges of package layered hide that error.
+	wasRefused bool
+	// kept is the size of the lists, and releases has a function for each step that is reserved for them.
+	kept     int
+	releases []func()
+}
+
+// reserve is a document.Reserve. A refusal takes time, so the check asks no more after the first one.
+func (m *checkMemory) reserve(bytes int64) (func(), error) {
+	switch {
+	case m.member == nil:
+		return func() {}, nil
+	case m.wasRefused:
+		return nil, config.ErrOverloaded
+	}
+	release, err := m.member(bytes)
+	m.wasRefused = err != nil
+	return release, err
+}
+
+// keep reports whether the check may keep some more bytes until release.
+func (m *checkMemory) keep(bytes int) bool {
+	m.kept += bytes
+	for !m.isOverLimit() && len(m.releases) < m.kept/keptBytesStep {
+		release, err := m.reserve(keptBytesStep)
+		if err != nil {
+			return false
+		}
+		m.releases = append(m.releases, release)
+	}
+	return !m.isOverLimit()
+}
+
+func (m *checkMemory) isOverLimit() bool { return m.kept > maxKeptBytes }
+
+func (m *checkMemory) release() {
+	for _, release := range m.releases {
+		release()
+	}
+}
+
+// readableKeys is the layered.KeySet of a field check: the changed keys, and the stored keys that the caller may read.
+// It ignores the view's errors, because fieldCheck.run has checked the revision.
+type readableKeys struct {
+	check   *fieldCheck
+	changed layered.SortedKeys
+	// listed has the keys of each folder that was scanned, and visited counts the keys that the scans have met.
+	listed  map[string]layered.SortedKeys
+	visited int
+}
+
+func (r *readableKeys) isOverLimit() bool { return r.visited > maxFieldKeys }
+
+func (r *readableKeys) Has(key string) bool {
+	f := r.check
+	stored, _ := f.view.GetAt(f.namespace, key, f.revision)
+	return f.isChanged(key) || (stored != nil && f.mayRead(key))
+}
+
+// HasUnder also counts a key that the caller may not read. That only adds documents without a base, which cause no
+// warning.
+func (r *readableKeys) HasUnder(folder string) bool {
+	stored, _ := r.check.view.References(r.check.namespace, folder, r.check.revision)
+	for range stored {
+		return true
+	}
+	return r.changed.HasUnder(folder)
+}
+
+// Under returns nil once the check has visited maxFieldKeys.
+func (r *readableKeys) Under(folder string) []string {
+	for end := range len(folder) + 1 {
+		if end > 0 && folder[end-1] != '/' {
+			continue
+		}
+		if keys, isListed := r.listed[folder[:end]]; isListed {
+			return keys.Under(folder)
+		}
+	}
+	f := r.check
+	keys := slices.Clone(r.changed.Under(folder))
+	mayReadAll := f.call.mayReadAll(f.namespace, folder)
+	stored, _ := f.view.Scan(f.namespace, folder, f.revision)
+	for entry := range stored {
+		r.visited++
+		if r.isOverLimit() {
+			return nil
+		}
+		if !f.isChanged(entry.Key) && (mayReadAll || f.mayRead(entry.Key)) {
+			keys = append(keys, entry.Key)
+		}
+	}
+	slices.Sort(keys)
+	r.listed[folder] = keys
+	return keys
+}

@@ -41,8 +41,8 @@ ConfigMaps. NAMESPACE applies to a ConfigSet only if its manifest names none.
 Every JSON, YAML, TOML, properties and dotenv file must parse, and every value must satisfy
 the store's schemas. A ConfigSet's spec.schemas replace the stored schemas of their prefixes.
 A ConfigSet, ConfigChannel or ConfigExport must have no unknown field.
-check needs only the read permission, on the prefixes that it checks. It doesn't check
-quotas or the permission to write.
+check needs only the read permission, on the prefixes that it checks and on the files of
+spec.imports. It doesn't check quotas or the permission to write.
 
 check also merges the layers as they would be after the whole input was written. With
 --strict, it fails whenever import --strict would: for example if a merged document breaks
@@ -63,7 +63,7 @@ Exit status: 0 all keys are valid, 2 the input has a problem or no keys,
 	}
 	cmd.Flags().StringVar(&opts.prefix, "prefix", "", "prepend this to the name of each file of a directory")
 	cmd.Flags().BoolVar(&opts.prune, "prune", false, "predict the deletions of import --prune; a ConfigSet always prunes")
-	cmd.Flags().BoolVar(&opts.syntaxOnly, "syntax-only", false, "contact no node: skip the store's schemas and the merges, but apply spec.schemas")
+	cmd.Flags().BoolVar(&opts.syntaxOnly, "syntax-only", false, "contact no node: skip the store's schemas, the imported files and the merges, but apply spec.schemas")
 	cmd.Flags().BoolVar(&opts.strict, "strict", false, "fail whenever import --strict would")
 	cmd.MarkFlagsMutuallyExclusive("strict", "syntax-only")
 	cmd.MarkFlagsMutuallyExclusive("prune", "syntax-only")
@@ -77,6 +77,8 @@ type checkResult struct {
 	Source    string `json:"source"`
 	Namespace string `json:"namespace"`
 	Keys      int    `json:"keys"`
+	// Imported counts those of the keys that spec.imports names.
+	Imported int `json:"imported,omitempty"`
 	// Skipped counts the keys that match --skip-syntax.
 	Skipped int `json:"skipped,omitempty"`
 	// WithSchema counts the keys that a schema covers. It is nil if the schemas are unknown, as with --syntax-only.
@@ -108,6 +110,9 @@ func (r checkResult) lines() []string {
 		summary += ", schemas not checked"
 	default:
 		summary += fmt.Sprintf(", %d with a schema in namespace %s", *r.WithSchema, r.Namespace)
+	}
+	if r.Imported > 0 {
+		summary += fmt.Sprintf(", %d imported", r.Imported)
 	}
 	if r.Skipped > 0 {
 		summary += fmt.Sprintf(", syntax of %d skipped", r.Skipped)

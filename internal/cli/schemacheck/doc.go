@@ -14,5 +14,6 @@
 //	changes.go    fields that change their kind, or stop overriding
 //	pairs.go      overlays that are named for their layer
 //	validate.go   applying the schemas; validate_node.go has a node apply them
+//	imported.go   the files that a ConfigSet imports from channels
 //	declared.go   the schemas of a ConfigSet, which replace the stored ones
 package schemacheck

@@ -6,14 +6,21 @@ import "golang.org/x/sys/unix"
 
 // freeBytes returns how many bytes this process may still write to dir's disk.
 func freeBytes(dir string) (int64, error) {
+	st, err := statfs(dir)
+	return int64(st.Bavail * uint64(st.Bsize)), err
+}
+
+// freeInodes returns the number of free inodes that dir's file system reports.
+func freeInodes(dir string) (uint64, error) {
+	st, err := statfs(dir)
+	return st.Ffree, err
+}
+
+func statfs(dir string) (unix.Statfs_t, error) {
 	var st unix.Statfs_t
 	for {
-		err := unix.Statfs(dir, &st)
-		if err == nil {
-			return int64(st.Bavail * uint64(st.Bsize)), nil
-		}
-		if err != unix.EINTR {
-			return 0, err
+		if err := unix.Statfs(dir, &st); err != unix.EINTR {
+			return st, err
 		}
 	}
 }

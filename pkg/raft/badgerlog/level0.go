@@ -48,7 +48,7 @@ func (l *Log) limitTables() error {
 	// disk accepts no entries.
 	free, err := l.options.freeBytes(l.dir)
 	isDiskFull := err == nil && free < l.options.SpaceReserveBytes
-	if isDiskFull {
+	if isDiskFull || l.freeInodes() < reserveInodes {
 		return nil
 	}
 	const workers = 1

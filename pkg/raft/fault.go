@@ -36,10 +36,19 @@ func (r *Raft) logEnd() LogPosition {
 	return LogPosition{Index: r.log.last, Term: r.log.lastTerm()}
 }
 
+// acknowledgedEnd returns the most up-to-date position that this member may have acknowledged: the end of its log, or
+// a faulty member's watermark.
+func (r *Raft) acknowledgedEnd() LogPosition {
+	if r.faulty && r.watermark.UpToDate(r.logEnd()) {
+		return r.watermark
+	}
+	return r.logEnd()
+}
+
 // upToDate reports whether a candidate's log is at least as up to date as this member's log (section 5.4.1) and,
 // on a faulty member, as the watermark.
 func (r *Raft) upToDate(candidate LogPosition) bool {
-	return candidate.UpToDate(r.logEnd()) && (!r.faulty || candidate.UpToDate(r.watermark))
+	return candidate.UpToDate(r.acknowledgedEnd())
 }
 
 // maybeClearFaulty ends the recovery of a faulty member once its durable log has reached the watermark.

@@ -10,9 +10,10 @@ import (
 type forkCase struct {
 	lostElections int
 	lostWrites    int
-	// compacted compacts the lost log, and uncommitted hides its commit index from member 3.
-	compacted   bool
-	uncommitted bool
+	// compacted compacts the lost log.
+	compacted bool
+	// savedCommit, unless 0, lowers the commit index on the disk of member 3.
+	savedCommit raft.Index
 	// newWrites follow one election in the restored cluster.
 	newWrites       int
 	uncheckedLeader bool
@@ -35,8 +36,9 @@ func (f forkCase) restore(t *testing.T) *forkCluster {
 		}
 	}
 	lost.run(101)
-	if f.uncommitted {
-		lost.must(lost.members[3].storage.Save(&raft.Write{HardState: lost.core(3).HardState(2), HardStateChanged: true}))
+	if f.savedCommit != 0 {
+		hard := lost.core(3).HardState(f.savedCommit)
+		lost.must(lost.members[3].storage.Save(&raft.Write{HardState: hard, HardStateChanged: true}))
 	}
 
 	c := newForkCluster(t)
@@ -61,9 +63,11 @@ func TestForkIsFoundAndRepaired(t *testing.T) {
 		"equal terms":                {lostElections: 1, lostWrites: 3, newWrites: 3},
 		"equal terms, longer":        {lostElections: 1, lostWrites: 3},
 		"equal terms, compacted":     {lostElections: 1, lostWrites: 3, newWrites: 9, compacted: true},
-		"equal terms, uncommitted":   {lostElections: 1, lostWrites: 5, newWrites: 2, uncommitted: true},
+		"equal terms, uncommitted":   {lostElections: 1, lostWrites: 5, newWrites: 2, savedCommit: 2},
 		"higher term":                {lostElections: 4, lostWrites: 1, newWrites: 9},
 		"higher term, compacted":     {lostElections: 4, lostWrites: 5, compacted: true},
+		"higher term, uncommitted":   {lostElections: 4, lostWrites: 1, savedCommit: 6},
+		"higher term, early commit":  {lostElections: 4, lostWrites: 1, savedCommit: 3},
 		"older leader":               {lostWrites: 5, uncheckedLeader: true},
 		"older leader, compacted":    {lostWrites: 5, uncheckedLeader: true, compacted: true},
 		"older leader, read indexes": {lostWrites: 5, uncheckedLeader: true, dropAppends: true},
@@ -121,6 +125,20 @@ func TestForkRefusesVote(t *testing.T) {
 	c.run(300)
 	if leader, _ := c.core(2).Leader(); leader != raft.NoMember {
 		t.Errorf("Leader() = %v, want none", leader)
+	}
+}
+
+// The forked log is more up to date than the leader's, so a vote with a log check would leave the cluster without a
+// leader until member 2 returns.
+func TestForkedMemberReelectsItsLeader(t *testing.T) {
+	c := forkCase{lostElections: 4, lostWrites: 1}.restore(t)
+	c.run(20)
+	c.members[2].core = nil
+	c.restart(1)
+	c.core(3).ForkBackupSaved()
+	c.run(300)
+	if c.core(3).Parked() != raft.ParkNone || c.members[3].barriers == 0 {
+		t.Errorf("member 3: %v, %d barriers; want not parked, and a barrier", c.core(3).Parked(), c.members[3].barriers)
 	}
 }
 

@@ -100,7 +100,8 @@ type Message struct {
 	// Told marks a notification that needs no reply.
 	Told bool
 	// History belongs to the check for a forked history. If it is set, a leader's message has the receiver's
-	// boot number in Boot, and a reply has its sender's commit index in Commit.
+	// boot number in Boot, and a reply has its sender's commit index in Commit. A reply that asks the leader to
+	// confirm its verdict has the sender's last index there.
 	History History
 }
 

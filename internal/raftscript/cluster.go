@@ -30,7 +30,7 @@ type Cluster struct {
 	quiet map[raft.MessageKind]bool
 	// observe, unless nil, receives every event.
 	observe func(Event)
-	// checkHistory is Runner.CheckHistory.
+	// checkHistory is set by Runner.CheckHistory, or by the option history=checked.
 	checkHistory bool
 	// mute omits all events from the transcript.
 	mute bool
@@ -77,6 +77,8 @@ type node struct {
 	pendingWrites []*raft.Write
 	// unapplied holds committed entries, which wait while a pending Write installs a snapshot.
 	unapplied []raft.Entry
+	// waitingSnapshotBase is set while a snapshot waits for the disk. The log will be compacted up to that index.
+	waitingSnapshotBase *raft.Index
 	// A paused node gets no ticks and no messages.
 	paused bool
 }
@@ -200,6 +202,7 @@ func (c *Cluster) Crash(name string) error {
 	n.core = nil
 	n.pendingWrites = nil
 	n.unapplied = nil
+	n.waitingSnapshotBase = nil
 	n.waiting = nil
 	n.paused = false
 	c.emit(Event{Kind: Crashed, Node: name})
@@ -302,7 +305,8 @@ func (c *Cluster) Process(n *node) (bool, error) {
 		c.resolveRead(n, read)
 	}
 	c.recordRole(n)
-	return true, c.snapshotIfWanted(n)
+	c.takeDueSnapshot(n)
+	return true, nil
 }
 
 // FinishWrites makes a node's outstanding Writes durable.

@@ -3,6 +3,7 @@ package raftscript
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strings"
 )
 
@@ -18,6 +19,11 @@ type Step struct {
 type Arg struct {
 	Key  string
 	Vals []string
+}
+
+// hasOption reports whether the step has the argument key=value.
+func (s *Step) hasOption(key, value string) bool {
+	return slices.ContainsFunc(s.CmdArgs, func(a Arg) bool { return a.Key == key && slices.Contains(a.Vals, value) })
 }
 
 // ParseStep parses a one-line command whose arguments contain no spaces.
@@ -54,7 +60,7 @@ func (r *Runner) Run(step *Step) (string, error) {
 		}
 		r.cluster = c
 		c.observe = r.Observe
-		c.checkHistory = r.CheckHistory
+		c.checkHistory = c.checkHistory || r.CheckHistory
 		return "ok\n", nil
 	}
 	c := r.cluster

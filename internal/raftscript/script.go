@@ -53,7 +53,7 @@ var scriptCommands = map[string]command{
 	"promote":  {2, onNode((*Cluster).promote)},
 	"remove":   {2, onNode((*Cluster).remove)},
 	"transfer": {1, onNode((*Cluster).transfer)},
-	"snapshot": {1, onNode((*Cluster).snapshot)},
+	"snapshot": {1, (*Cluster).snapshot},
 
 	// These commands inject faults into the node args[0] or its disk.
 	"crash":    {1, func(c *Cluster, _ *Step, args []string) error { return c.Crash(args[0]) }},
@@ -149,12 +149,13 @@ func onEachNode(do func(*Cluster, *node) error) func(*Cluster, *Step, []string) 
 
 // newScriptCluster creates the cluster that a step such as "cluster A B C spare=(D) seed=7 hashes=5" describes.
 // A, B and C are voters, and D can be added later. With hashes=5, the nodes compare their states at every fifth
-// index. Any other option must be in limitFields.
+// index. With history=checked, they look for forks. Any other option must be in limitFields.
 func newScriptCluster(step *Step) (*Cluster, error) {
 	seed := uint64(1)
 	var names, spares []string
 	var limits raft.Config
 	var hashEvery raft.Index
+	checkHistory := false
 	for _, a := range step.CmdArgs {
 		switch {
 		case len(a.Vals) == 0:
@@ -162,6 +163,9 @@ func newScriptCluster(step *Step) (*Cluster, error) {
 			continue
 		case a.Key == "spare":
 			spares = a.Vals
+			continue
+		case a.Key == "history" && a.Vals[0] == "checked":
+			checkHistory = true
 			continue
 		}
 		v, err := strconv.Atoi(a.Vals[0])
@@ -186,6 +190,7 @@ func newScriptCluster(step *Step) (*Cluster, error) {
 	c := NewCluster(nil, seed, names...)
 	c.limits = limits
 	c.hashEvery = hashEvery
+	c.checkHistory = checkHistory
 	for _, name := range spares {
 		c.addSpare(name, seed)
 	}

@@ -105,26 +105,57 @@ func (c *Cluster) transfer(n *node, args []string) error {
 	return nil
 }
 
-// snapshot takes a snapshot of a node's state and compacts its log. The optional args[0] is the number of
-// applied entries to keep.
-func (c *Cluster) snapshot(n *node, args []string) error {
+// snapshot takes a snapshot of the node args[0] and compacts its log. The optional args[1] is the number of applied
+// entries to keep. The snapshot waits for the disk, as a replica's does. With the option wait=log, it doesn't wait for
+// the term, as in releases up to 0.11.0.
+func (c *Cluster) snapshot(step *Step, args []string) error {
+	n, err := c.node(argOr(args, 0, ""))
+	if err != nil {
+		return err
+	}
 	if n.core == nil {
 		return fmt.Errorf("%s does not run", n.name)
 	}
-	keep, err := strconv.Atoi(argOr(args, 0, "0"))
+	keep, err := strconv.Atoi(argOr(args, 1, "0"))
 	if err != nil || keep < 0 || raft.Index(keep) > n.applied-n.disk.base.Index {
-		return fmt.Errorf("%q entries of %d", argOr(args, 0, "0"), n.applied-n.disk.base.Index)
+		return fmt.Errorf("%q entries of %d", argOr(args, 1, "0"), n.applied-n.disk.base.Index)
 	}
-	if n.core.Durable() < n.applied {
-		return fmt.Errorf("%s has only %d entries on disk and applied %d", n.name, n.core.Durable(), n.applied)
+	base := n.applied - raft.Index(keep)
+	durable := n.core.Durable()
+	if step.hasOption("wait", "log") {
+		durable = n.core.Status().Durable
 	}
+	if durable < n.applied {
+		c.logf("the snapshot of %s waits for its disk", n.name)
+		n.waitingSnapshotBase = &base
+		return nil
+	}
+	c.takeSnapshot(n, base)
+	return nil
+}
+
+// takeDueSnapshot takes a snapshot that waits for the disk, or that a parked (quarantined) follower needs for its
+// repair. The latter compacts nothing.
+func (c *Cluster) takeDueSnapshot(n *node) {
+	switch {
+	case n.core.Durable() < n.applied:
+	case n.waitingSnapshotBase != nil:
+		// A leader's snapshot may have moved the base meanwhile.
+		c.takeSnapshot(n, max(*n.waitingSnapshotBase, n.disk.base.Index))
+	case n.core.SnapshotWanted():
+		c.takeSnapshot(n, n.disk.base.Index)
+	}
+}
+
+// takeSnapshot saves a node's state, and compacts its log up to an index.
+func (c *Cluster) takeSnapshot(n *node, baseIndex raft.Index) {
+	n.waitingSnapshotBase = nil
 	meta := n.core.SnapshotMeta(n.applied)
-	base := n.core.SnapshotMeta(n.applied - raft.Index(keep))
+	base := n.core.SnapshotMeta(baseIndex)
 	meta.ChainHash, _ = n.disk.ChainHash(meta.Index)
 	base.ChainHash, _ = n.disk.ChainHash(base.Index)
 	n.disk.saveSnapshot(meta, base, n.value, n.tampered)
 	n.core.SnapshotSaved(meta, base.Index)
 	c.logf("%s takes a snapshot at %s with %s, and compacts its log up to %d",
 		n.name, positionText(meta.Index, meta.Term), membershipText(&meta.Membership), base.Index)
-	return nil
 }

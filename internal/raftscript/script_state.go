@@ -58,16 +58,6 @@ func (c *Cluster) markStuck(n *node, _ []string) error {
 	return nil
 }
 
-// snapshotIfWanted takes a snapshot if a parked (quarantined) follower needs one for its repair. It compacts
-// nothing.
-func (c *Cluster) snapshotIfWanted(n *node) error {
-	if !n.core.SnapshotWanted() || n.core.Durable() < n.applied {
-		return nil
-	}
-	// The argument is the number of applied entries to keep in the log: all of them.
-	return c.snapshot(n, []string{fmt.Sprint(n.applied - n.disk.base.Index)})
-}
-
 // parkedText formats the part of a heartbeat reply that says whether the follower is parked, and which snapshot
 // it wants.
 func parkedText(m *raft.Message) string {

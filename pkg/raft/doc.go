@@ -66,6 +66,8 @@
 // leader counts its own entries, and a candidate its own vote, only after Saved. A late report
 // about overwritten entries therefore can't count for the entries that replaced them.
 //
+// The driver saves its own snapshots outside the Writes. Such a snapshot must wait until Durable has reached its index.
+//
 // # Guarantees
 //
 // The properties of figure 3 always hold:

@@ -90,10 +90,11 @@ func (c *searchCluster) drive(id MemberID) []Message {
 		}
 	}
 	assert(c.restored || !m.core.park.forked(), "a member is parked for a fork that doesn't exist")
+	c.checkTransfers(&m.core, sent)
 	if m.core.ForkBackupDue() {
 		m.core.ForkBackupSaved()
 	}
-	if m.core.SnapshotWanted() && m.applied <= m.core.log.durable {
+	if m.core.SnapshotWanted() && m.applied <= m.core.Durable() {
 		m.takeSnapshot()
 	}
 	if m.core.role == Leader && c.leaders[m.core.term] != id {
@@ -102,6 +103,17 @@ func (c *searchCluster) drive(id MemberID) []Message {
 		c.leaders[m.core.term] = id
 	}
 	return sent
+}
+
+// checkTransfers checks that a leader asks a member to campaign only if that member has saved the leader's whole log.
+func (c *searchCluster) checkTransfers(leader *Raft, sent []Message) {
+	for _, m := range sent {
+		if m.Kind != KindTimeoutNow {
+			continue
+		}
+		disk := &c.members[m.To].disk
+		assert(disk.faulty || disk.end().UpToDate(leader.logEnd()), "leadership goes to a member that lacks entries")
+	}
 }
 
 func (c *searchCluster) apply(m *searchMember, e *Entry) {
@@ -180,7 +192,7 @@ func (c *searchCluster) logsKey() uint64 {
 		key = hashWithNumbers(key, chain, uint64(r.park.fork.leader))
 		key = hashWithNumbers(key, r.term, r.log.lastTerm(), r.watermark.Term)
 		key = hashWithNumbers(key, r.log.base, r.log.committed, r.log.last, r.watermark.Index)
-		key = hashWithFlags(key, r.role == Leader)
+		key = hashWithFlags(key, r.role == Leader, r.transfer != nil)
 	}
 	return key
 }
@@ -196,6 +208,10 @@ func (c *searchCluster) key() uint64 {
 		key = hashWithNumbers(key, r.config.Boot, uint64(m.disk.hardState.Term), uint64(m.disk.hardState.Commit))
 		key = hashWithFlags(key, r.role == Candidate, m.diskHung, r.historyAccepted,
 			len(r.reads.waiting) > 0, len(r.out.messagesAfterSync) > 0)
+		if r.transfer != nil {
+			key = hashWithNumbers(key, r.transfer.target)
+			key = hashWithFlags(key, r.transfer.timeoutNowSent)
+		}
 		for i := range r.followers {
 			p := &r.followers[i]
 			key = hashWithNumbers(key, uint64(p.match), uint64(p.history.result.State), p.history.suspectRound)

@@ -32,6 +32,9 @@ func TestSearch(t *testing.T) {
 		{"hung disk", startVoters, 5, searchBudget{searchElect: 1, searchPropose: 1, searchHang: 1, searchCrash: 1}},
 		{"read", startVoters, 5, searchBudget{searchElect: 1, searchPropose: 1, searchRead: 1}},
 		{"late read", startVoters, 4, searchBudget{searchElect: 1, searchRead: 1, searchDelay: 1}},
+		{"transfer", startVoters, 5, searchBudget{searchTransfer: 1, searchPropose: 1, searchElect: 1}},
+		{"late transfer", startVoters, 4, searchBudget{searchTransfer: 1, searchCorrupt: 1, searchDelay: 1}},
+		{"transfer and removal", startWithLearner, 4, searchBudget{searchTransfer: 1, searchChange: 1}},
 		{"restore and delay", startRestored, 11, searchBudget{searchElect: 2, searchDelay: 1}},
 		{"restore and crash", startRestored, 5, searchBudget{searchElect: 2, searchCrash: 1, searchCompact: 1}},
 	}
@@ -54,6 +57,7 @@ const (
 	searchPropose
 	searchChange
 	searchRead
+	searchTransfer
 	searchCompact
 	searchCrash
 	searchCorrupt
@@ -306,6 +310,7 @@ func (s *search) expandLeader(r *Raft) {
 			s.exchange("a heartbeat", r.id, p.id, func(c *searchCluster) []Message { return c.heartbeat(r.id, p.id) })
 		}
 	}
+	s.expandTransfers(r)
 	s.spend(searchPropose, r.id, "proposes", func(c *searchCluster) {
 		c.edit(r.id).core.Propose(Proposal{})
 		c.lose(c.drive(r.id))
@@ -316,6 +321,31 @@ func (s *search) expandLeader(r *Raft) {
 	for _, member := range r.membership().Members {
 		s.change(r, "removes", Change{Kind: Remove, Member: member})
 		s.change(r, "promotes", Change{Kind: Promote, Member: member})
+	}
+}
+
+// expandTransfers starts a transfer to each member, or lets the running transfer time out.
+func (s *search) expandTransfers(r *Raft) {
+	if r.transfer != nil {
+		s.take(fmt.Sprintf("the transfer of %d times out", r.id), func(c *searchCluster) {
+			core := &c.edit(r.id).core
+			core.transfer.ticks = core.config.ElectionTicksMax
+			core.tickTransfer()
+		})
+		return
+	}
+	if s.from.cluster.left[searchTransfer] == 0 {
+		return
+	}
+	for _, to := range s.from.cluster.ids {
+		if r.checkTransfer(to) != ReasonNone {
+			continue
+		}
+		s.exchange("its leadership", r.id, to, func(c *searchCluster) []Message {
+			c.left[searchTransfer]--
+			c.edit(r.id).core.TransferLeadership(RequestID{}, to)
+			return c.drive(r.id)
+		})
 	}
 }
 
@@ -341,7 +371,7 @@ func (s *search) expandDisk(m *searchMember) {
 	} else {
 		s.spend(searchHang, id, "stops syncing", func(c *searchCluster) { c.edit(id).diskHung = true })
 	}
-	hasNewState := m.applied > m.core.snapshot.Index && m.applied <= m.core.log.durable
+	hasNewState := m.applied > m.core.snapshot.Index && m.applied <= m.core.Durable()
 	if hasNewState && !m.core.park.parked() {
 		s.spend(searchCompact, id, "compacts its log", func(c *searchCluster) { c.edit(id).takeSnapshot() })
 	}

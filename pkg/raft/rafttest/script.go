@@ -16,7 +16,8 @@ import (
 //	cluster A B C [seed=N] [spare=(D,E)] [hashes=N] [inflight=N ...]
 //	                             voters with these names, and nodes to be added
 //	                             later, all stopped; for limits see below. At
-//	                             each Nth index their values are compared
+//	                             each Nth index their values are compared.
+//	                             history=checked adds the check for forks
 //	timeouts A=(150,220) B=150   the next election timeouts, in milliseconds
 //	start [A ...]                start these nodes, or all
 //	elect B [A=150 ...]          make B the leader, and show only the result;
@@ -38,8 +39,9 @@ import (
 //	add A D                      ask A to add D as a learner
 //	promote A D | remove A D     ask A to make D a voter, or to remove D
 //	transfer A [B]               ask A to transfer leadership
-//	snapshot A [N]               A takes a snapshot, and compacts all but the
-//	                             last N entries
+//	snapshot A [N] [wait=log]    A takes a snapshot once its log and term are
+//	                             durable, or only its log, and compacts all but
+//	                             the last N entries
 //
 // Faults
 //

@@ -275,6 +275,22 @@ func (o *oracle) checkSnapshotMeta(n *node, meta *raft.SnapshotMeta) {
 	}
 }
 
+// checkSavedSnapshot checks that a node's own snapshot reaches the disk no earlier than the term that committed its
+// last entry. After a crash, the node would otherwise follow a deposed leader that may lack the entry.
+func (o *oracle) checkSavedSnapshot(n *node, meta *raft.SnapshotMeta) {
+	if n.forkedState {
+		return
+	}
+	s := o.disks[n.id]
+	if s.writing != nil && s.writing.HardState.Term > s.hardState.Term {
+		o.w.count(SnapshotsBeforeTerm)
+	}
+	if commitTerm := o.committedIn(meta.Index); s.hardState.Term < commitTerm {
+		o.w.fail("%v saves a snapshot at %d, which was committed in term %d, its disk has term %d",
+			n, meta.Index, commitTerm, s.hardState.Term)
+	}
+}
+
 // checkOpenedState checks that storage opens with the state that was written to it.
 func (o *oracle) checkOpenedState(n *node, state *raft.State) {
 	s := o.disks[n.id]

@@ -22,8 +22,20 @@ func (n *node) write(w *raft.Write) {
 		return
 	}
 	d := n.w.randomUpTo(n.w.options.DiskDelay) + n.diskSlow
+	d += n.drawTermDelay(w)
 	d = max(d, n.minSync, n.stalledUntil-n.w.now)
 	n.after(d, func() { n.finishWrite(w) })
+}
+
+// drawTermDelay returns an extra delay for some writes of a new term. The node can then learn of that term's commits,
+// apply them and take a snapshot before the write ends.
+func (n *node) drawTermDelay(w *raft.Write) time.Duration {
+	isNewTerm := w.HardState.Term > n.w.oracle.disks[n.id].hardState.Term
+	mayDelay := isNewTerm && n.w.options.SnapshotsOvertake && !n.w.faultsEnded
+	if !mayDelay || !n.w.chance(0.2) {
+		return 0
+	}
+	return n.w.randomUpTo(2 * n.w.options.Timeout())
 }
 
 // finishWrite completes a write, or retries later if the disk is stalled or full.
@@ -137,8 +149,11 @@ func (n *node) saveSnapshot(job *replica.SaveSnapshot) {
 	if !n.forkedState {
 		n.w.oracle.checkSnapshotMeta(n, &job.Meta)
 	}
-	d := n.w.randomUpTo(n.w.options.DiskDelay)*3 + n.diskSlow
-	n.after(max(d, n.stalledUntil-n.w.now), func() {
+	d := n.w.randomUpTo(n.w.options.DiskDelay) * 3
+	if !n.w.options.SnapshotsOvertake {
+		d = max(d+n.diskSlow, n.stalledUntil-n.w.now)
+	}
+	n.after(d, func() {
 		var size int64
 		first, err := n.storage.SaveSnapshot(job.Meta, func(out io.Writer) error {
 			// A corrupt snapshot could spread to other members, so the simulator fails its write.
@@ -159,6 +174,7 @@ func (n *node) saveSnapshot(job *replica.SaveSnapshot) {
 			done.Base = first - 1
 			n.base = first - 1
 			n.w.count(Snapshots)
+			n.w.oracle.checkSavedSnapshot(n, &job.Meta)
 		}
 		n.w.trace.note(traceSnapshot, n, uint64(job.Meta.Index), uint64(done.Base), boolToUint(err == nil))
 		n.handle(done)

@@ -11,12 +11,13 @@ import (
 
 // pastBugs holds regression seeds, which once failed because of a bug that is now fixed. They run first.
 var pastBugs = []uint64{
-	605937,   // The oracle missed a configuration that a leader appended and truncated between two steps.
-	3898,     // The oracle took an acknowledgement that a slow disk had delayed for new contact with a leader.
-	7001757,  // The simulator took a cluster for idle while a client still retried a write.
-	4845,     // With slow disks, two candidates split the vote in every term.
-	13000953, // The oracle forgot a PreVote when the next one overtook its RequestVote.
-	92401934, // A rejection from before a snapshot made the leader send an entry twice.
+	605937,    // The oracle missed a configuration that a leader appended and truncated between two steps.
+	3898,      // The oracle took an acknowledgement that a slow disk had delayed for new contact with a leader.
+	7001757,   // The simulator took a cluster for idle while a client still retried a write.
+	4845,      // With slow disks, two candidates split the vote in every term.
+	13000953,  // The oracle forgot a PreVote when the next one overtook its RequestVote.
+	92401934,  // A rejection from before a snapshot made the leader send an entry twice.
+	158000849, // The oracle wanted a term on disk for a snapshot of entry 1.
 }
 
 // corpusSeeds is how many further seeds run, starting at 1.

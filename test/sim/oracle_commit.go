@@ -95,8 +95,12 @@ func (o *oracle) leaderEntryTerm(lead *leadership, disk *shadowDisk, i raft.Inde
 	return disk.termAt(o, i)
 }
 
-// committedIn returns the first term whose leader announced entry i as committed.
+// committedIn returns the first term whose leader announced entry i as committed. Entry 1 is committed from the start,
+// in term 0.
 func (o *oracle) committedIn(i raft.Index) raft.Term {
+	if i == 1 {
+		return 0
+	}
 	var first raft.Term
 	for _, lead := range o.leaderships {
 		if lead.commit >= i && (first == 0 || lead.term < first) {

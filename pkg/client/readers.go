@@ -41,6 +41,8 @@ type Reader struct {
 	Warning string `json:"warning,omitempty"`
 	// FailsOnStable is set if the reader's last run on the stable release failed.
 	FailsOnStable bool `json:"failsOnStable,omitempty"`
+	// Import is the state of an importer, unless it is silent or has left.
+	Import ImportState `json:"import,omitempty"`
 	// These repeat the reader's ReaderFacts.
 	Kind       ReaderKind `json:"kind,omitempty"`
 	ExitStatus int        `json:"exitStatus,omitempty"`

@@ -61,6 +61,7 @@ type readerBody struct {
 	Pods          []string          `json:"pods,omitempty"`
 	Group         string            `json:"group,omitempty"`
 	NoReplicas    bool              `json:"noReplicas,omitempty"`
+	Import        string            `json:"import,omitempty"`
 	// Layers and Keys are omitted unless the caller may read all layers.
 	Layers []string `json:"layers,omitempty"`
 	Keys   []string `json:"keys,omitempty"`
@@ -165,6 +166,7 @@ func describeReader(call *gate.Call, row *readertable.Listed) readerBody {
 		Waiting:       f.Waiting,
 		Group:         f.Group,
 		NoReplicas:    f.NoReplicas,
+		Import:        row.ImportState(),
 	}
 	if f.Pods != "" {
 		body.Pods = strings.Split(f.Pods, ",")

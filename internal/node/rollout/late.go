@@ -57,11 +57,11 @@ func (r *reader) lacksAcceptanceSince(at time.Duration) bool {
 
 // blocksStep reports whether the step must wait for this reader, provided that the reader is selected.
 //
-// The step always waits for a reporting export. It waits for another reader only if that reader doesn't fail on
-// the stable release, and had joined by joinCutoff. If each new pod extended the wait, a fleet that keeps
+// The step always waits for a reporting export or importer. It waits for another reader only if that reader doesn't
+// fail on the stable release, and had joined by joinCutoff. If each new pod extended the wait, a fleet that keeps
 // changing would never finish a bake.
 func (r *reader) blocksStep(joinCutoff time.Duration) bool {
-	if r.isExport() && r.isReporting() {
+	if r.isOperator() && r.isReporting() {
 		return true
 	}
 	return r.stableHealth != fails && r.joinedAt() <= joinCutoff

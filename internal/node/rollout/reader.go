@@ -41,7 +41,7 @@ const (
 	backingOff
 	// vanished readers are silent, and no longer expected back.
 	vanished
-	// departed readers have reported that they are shutting down.
+	// departed readers have reported that they are shutting down or, as importers, that the rollout should skip them.
 	departed
 )
 
@@ -99,6 +99,14 @@ func (r *reader) failedOnCandidate() bool { return r.failure != noFailure }
 
 func (r *reader) isExport() bool { return r.row.History.Kind == readertable.Export }
 
+func (r *reader) isImporter() bool { return r.row.History.Kind == readertable.Importer }
+
+// isOperator reports whether the operator sends the reader's reports, as for an export or an importer.
+func (r *reader) isOperator() bool { return r.row.History.Kind.IsOperator() }
+
+// isSkipped reports whether the reader is an importer that asks the rollout to go on without it.
+func (r *reader) isSkipped() bool { return r.row.History.Skip != readertable.NoSkip }
+
 // sendsFacts reports whether the reader sends the header Conclave-Reader-Facts. Scripts and agents of 0.3.0
 // don't.
 func (r *reader) sendsFacts() bool { return r.row.History.Kind != readertable.NoFacts }
@@ -130,13 +138,13 @@ func (r *reader) workloadUpdate() readertable.Update {
 }
 
 // owesVerdict reports whether the rollout must wait for the reader even if its row disappears, as in an
-// election. Every export owes a verdict. Another reader does if it has the candidate or is about to get it,
+// election. Every export and importer owes one. Another reader does if it has the candidate or is about to get it,
 // unless it fails on the stable release. A reader that announces its shutdown owes none.
 func (r *reader) owesVerdict() bool {
 	switch {
 	case r.presence == departed:
 		return false
-	case r.isExport():
+	case r.isOperator():
 		return true
 	case r.stableHealth == fails:
 		return false
@@ -203,10 +211,10 @@ func (r *reader) mayHaveEndedOnCandidate() bool {
 
 // mayReturn reports whether a reader that has left with the candidate may come back under its name, as after a
 // failed liveness probe. It isn't expected back if its program ended by itself, if its pod is draining, or after
-// policy.Silence.
+// policy.Silence. Neither is a skipped importer, which may be busy for hours.
 func (d *decider) mayReturn(r *reader) bool {
 	history := &r.row.History
-	if !r.hasCandidate || history.Exited {
+	if !r.hasCandidate || history.Exited || r.isImporter() {
 		return false
 	}
 	leftAt := history.Since

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -14,10 +15,10 @@ import (
 // know why a document has lost its readers. Such silence only blocks the step, whose waiting time (the bake)
 // restarts afterwards.
 
-// blockingSilence describes the silent export, reader group or check that blocks the step, or returns "".
+// blockingSilence describes the silent export, importer, reader group or check that blocks the step, or returns "".
 func (d *decider) blockingSilence() string {
-	if d.all.silentExport != nil {
-		return d.all.silentExport.name() + " to report again; see whether the operator runs"
+	if d.all.silentOperator != nil {
+		return d.all.silentOperator.name() + " to report again; see whether the operator runs"
 	}
 	if group := d.groupWithMissingReader(); group != nil {
 		return group.awaitedReader()
@@ -28,8 +29,8 @@ func (d *decider) blockingSilence() string {
 	return ""
 }
 
-// maxExportSilence is how long an export may be silent while its operator runs. The table must not have forgotten the
-// export by then.
+// maxExportSilence is how long an export or importer may be silent while its operator runs. The table must not have
+// forgotten the reader by then.
 const maxExportSilence = readertable.ForgetAfter - 2*time.Minute
 
 // wasDeletedSilently reports whether an export seems to have been deleted while the operator was down. No process
@@ -54,6 +55,18 @@ func (d *decider) wasDeletedSilently(r *reader) bool {
 		}
 	}
 	return operatorRuns
+}
+
+// isLostImporter reports whether an importer has long been silent, although the operator reports for another reader.
+// It has lost its permission, or was deleted while the operator was down, so it can't announce that it leaves.
+func (d *decider) isLostImporter(r *reader) bool {
+	isLongSilent := d.isSilent(r) && d.now-r.lastSeen > maxExportSilence
+	if !r.isImporter() || !isLongSilent {
+		return false
+	}
+	return slices.ContainsFunc(d.in.Readers.Rows, func(other readertable.Row) bool {
+		return other.History.Kind.IsOperator() && d.isReporting(&other)
+	})
 }
 
 // groupWithMissingReader returns a reader group (all readers of one document) that the channel's record says to

@@ -59,8 +59,8 @@ type tally struct {
 	updates [readertable.UpdateBlocked + 1]int
 	// deleted counts the deleted exports.
 	deleted int
-	// silentExport is an export that has stopped reporting, or nil.
-	silentExport *reader
+	// silentOperator is an export or importer that has stopped reporting, or nil.
+	silentOperator *reader
 
 	// fromRescued is the evidence from readers that work only on the candidate, and fromAccepted the evidence
 	// from the other readers that accept it.
@@ -114,6 +114,9 @@ func (d *decider) count(r *reader, t *tally) {
 		t.departed++
 		t.hasRecentDeparture = t.hasRecentDeparture || !d.isSilent(r)
 	}
+	if r.isOperator() && d.isSilent(r) && r.presence != departed {
+		t.silentOperator = r
+	}
 	if r.isExport() {
 		d.countExport(r, t)
 	}
@@ -140,8 +143,6 @@ func (d *decider) countExport(r *reader, t *tally) {
 	switch {
 	case r.row.History.Deleted:
 		t.deleted++
-	case d.isSilent(r) && r.presence != departed:
-		t.silentExport = r
 	case d.staysWithoutReplicas(r):
 		t.withoutReplicas++
 	}

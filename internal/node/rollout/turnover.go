@@ -12,7 +12,7 @@ const (
 
 // leftDuringBake reports whether a reader shut down with the candidate before its bake in this step ended.
 func (d *decider) leftDuringBake(r *reader) bool {
-	if r.class != left || !r.hasCandidate || r.isExport() {
+	if r.class != left || !r.hasCandidate || r.isOperator() {
 		return false
 	}
 	history := &r.row.History

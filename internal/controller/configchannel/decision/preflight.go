@@ -47,7 +47,7 @@ func (o *Observed) workingReaders() (names []string) {
 			continue
 		}
 		names = append(names, reader.Pods...)
-		if reader.Kind != store.KindExport {
+		if reader.Kind != store.KindExport && reader.Kind != store.KindImporter {
 			names = append(names, reader.Name)
 		}
 	}

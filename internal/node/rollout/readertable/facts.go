@@ -1,6 +1,7 @@
 package readertable
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -35,6 +36,8 @@ type Facts struct {
 	Update     string `json:",omitempty"`
 	NoReplicas bool   `json:",omitempty"`
 	Deleted    bool   `json:",omitempty"`
+	// Skip says why an importer gives no verdict.
+	Skip string `json:",omitempty"`
 }
 
 // Kind is the kind of software that a reader is.
@@ -49,6 +52,27 @@ const (
 	Program
 	// Export is a ConfigExport, which reports for all pods of its workloads.
 	Export
+	// Importer is a ConfigSet that copies the document into its own keys, and tries it in its own rollouts.
+	Importer
+)
+
+// IsOperator reports whether the Kubernetes operator sends the reader's reports. No release can stop or restart
+// the operator, so such a reader fails only by saying so.
+func (k Kind) IsOperator() bool { return k == Export || k == Importer }
+
+// Skip says why a rollout goes on without an importer. Unlike a reader that leaves, the importer still needs the
+// release, so it stays in the list of readers that are behind.
+type Skip uint8
+
+const (
+	// NoSkip means that the importer takes part.
+	NoSkip Skip = iota
+	// SkipBehind means that it hasn't rolled out the stable release, or can't try a candidate now.
+	SkipBehind
+	// SkipOverdue means that it has the candidate, but has taken too long for its verdict.
+	SkipOverdue
+	// SkipFailed means that it can't store the document.
+	SkipFailed
 )
 
 // Wait says why a reader is still applying. The time of a wait doesn't count towards its timeout.
@@ -77,9 +101,10 @@ const (
 	UpdateBlocked
 )
 
-// These are the header's words for each Kind, Wait, Update and cause.
+// These are the header's words for each Kind, Skip, Wait, Update and cause.
 var (
-	kinds   = []string{NoFacts: "", Agent: "agent", Program: "program", Export: "export"}
+	kinds   = []string{NoFacts: "", Agent: "agent", Program: "program", Export: "export", Importer: "importer"}
+	skips   = []string{NoSkip: "", SkipBehind: "behind", SkipOverdue: "overdue", SkipFailed: "failed"}
 	waits   = []string{NoWait: "", WaitProgress: "progress", WaitCapacity: "room", WaitPods: "pods"}
 	updates = []string{NoUpdate: "", UpdateShared: "shared", UpdateBlocked: "blocked"}
 	causes  = []string{
@@ -102,6 +127,7 @@ var factValues = map[string][]string{
 	"update":     updates[1:],
 	"replicas":   {"0"},
 	"export":     {"deleted"},
+	"skip":       skips[1:],
 }
 
 // ParseFacts parses and validates a Conclave-Reader-Facts header. state is the state in the same report. An
@@ -142,6 +168,7 @@ func ParseFacts(header string, state State) (Facts, error) {
 		Update:     given["update"],
 		NoReplicas: given["replicas"] != "",
 		Deleted:    given["export"] != "",
+		Skip:       given["skip"],
 	}
 	return f, f.validate(state)
 }
@@ -159,7 +186,7 @@ func checkFact(key, value string) error {
 			return fmt.Errorf("group must be the name of a reader, not %.80q", value)
 		}
 	case !known:
-		return fmt.Errorf("parameter %.80q is unknown; use kind, stable, exit, acceptance, trial, scope, waiting, pods, cause, group, replicas, export and update", key)
+		return fmt.Errorf("parameter %.80q is unknown; use kind, stable, exit, acceptance, trial, scope, waiting, pods, cause, group, replicas, export, update and skip", key)
 	case !slices.Contains(values, value):
 		return fmt.Errorf("%s %.80q is unknown; use %s", key, value, strings.Join(values, " or "))
 	}
@@ -187,15 +214,22 @@ func (f *Facts) validate(state State) error {
 		return fmt.Errorf("export needs kind=export and state=leaving, not %s and %s", f.Kind, state)
 	case f.NoReplicas && state != Leaving:
 		return fmt.Errorf("replicas needs state=leaving, not %s", state)
+	case f.Skip != "" && (!f.isImporter() || state != Applying):
+		return fmt.Errorf("skip needs kind=importer and state=applying, not %s and %s", f.Kind, state)
+	case f.Stable != "" && f.isImporter():
+		return errors.New("kind=importer takes no stable, because an importer never fails on the stable release")
 	}
 	return nil
 }
+
+func (f *Facts) isImporter() bool { return f.Kind == kinds[Importer] }
 
 // PackedFacts is the compact form of Facts that each row stores. It has no strings.
 type PackedFacts struct {
 	Kind   Kind
 	Waits  Wait
 	Update Update
+	Skip   Skip
 	// NoReplicas is set if an export leaves because its workloads are scaled to zero.
 	NoReplicas bool
 	// Deleted is set if an export leaves because it was deleted.
@@ -221,6 +255,7 @@ func (f *Facts) Pack() PackedFacts {
 		Kind:        Kind(indexOrZero(kinds, f.Kind)),
 		Waits:       Wait(indexOrZero(waits, f.Waiting)),
 		Update:      Update(indexOrZero(updates, f.Update)),
+		Skip:        Skip(indexOrZero(skips, f.Skip)),
 		NoReplicas:  f.NoReplicas,
 		Exited:      f.Exited,
 		Unverified:  f.Unverified,
@@ -237,6 +272,7 @@ func (p PackedFacts) unpack(texts rowTexts) Facts {
 	return Facts{
 		Kind:       kinds[p.Kind],
 		Waiting:    waits[p.Waits],
+		Skip:       skips[p.Skip],
 		Pods:       texts.pods,
 		Group:      texts.group,
 		NoReplicas: p.NoReplicas,

@@ -83,6 +83,10 @@ type History struct {
 
 // HealthOn returns the reader's health on the release that became stable at a revision.
 func (h *History) HealthOn(stableSince uint64) Health {
+	if h.Kind == Importer {
+		// An importer takes a candidate only once it has rolled out the stable release, and needs no rescue.
+		return Works
+	}
 	bothKnown := h.stableSince != 0 && stableSince != 0
 	if bothKnown && h.stableSince != uint32(stableSince) {
 		return Unknown // The history is about an earlier stable release.
@@ -161,6 +165,8 @@ func (r *row) recordStableFact(report *Report, facts PackedFacts, seen time.Dura
 	saidSoBefore := r.NeedsRescue
 	acceptsNewStable := r.stable == Unknown && report.State == Accepted && report.Rollout == 0
 	switch {
+	case facts.Kind == Importer:
+		r.stable = Works // See HealthOn. A failure on the candidate saves this field.
 	case saysItFails && saidSoBefore && acceptsNewStable:
 		// The candidate that fixed this reader has just become stable. The reader doesn't know that yet, so its
 		// "failed" refers to the previous release.
@@ -264,11 +270,11 @@ func (r *row) recordAcceptance(rollout uint64, seen time.Duration) {
 }
 
 // showsDeath reports whether the reader died without a report: it announces a start, although it had a document.
-// For an export, it is the operator that starts, which says nothing about the pods.
+// For an export or importer, it is the operator that starts, which says nothing about the pods.
 func (r *row) showsDeath(report *Report, seen time.Duration) bool {
 	// The times of reports are inexact, so a start within reportDelay may really have preceded the document.
 	hadDocument := (r.hasDocument || r.switching) && seen-r.documentSince > reportDelay
-	return report.Started && hadDocument && report.Facts.Kind != kinds[Export]
+	return report.Started && hadDocument && !report.Facts.Pack().Kind.IsOperator()
 }
 
 // startsAgain reports whether a script or program announces another start after its last start got the
@@ -295,10 +301,10 @@ func (r *row) recordDeath(seen time.Duration) {
 }
 
 // recordReturn records that a reader came back after it left. Repeated returns with the candidate suggest a
-// failing liveness probe. That doesn't hold for an export, which leaves when it is deleted or scaled to zero.
+// failing liveness probe. That doesn't hold for the operator's readers, which leave when deleted or scaled to zero.
 func (r *row) recordReturn(seen time.Duration) {
 	hadCandidate := r.rollout != 0
-	if hadCandidate && r.Kind != Export {
+	if hadCandidate && !r.Kind.IsOperator() {
 		r.countReturn(seen)
 	}
 	if r.stable == Works && !r.Exited {

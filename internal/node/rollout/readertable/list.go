@@ -79,6 +79,25 @@ type Listed struct {
 	FailsOnStable bool
 }
 
+// ImportState says how far an importer has got, in the words of client.ImportState. It is "" for another reader, and
+// for an importer that is silent or has left.
+func (l *Listed) ImportState() string {
+	hasCandidate := l.Rollout != 0
+	switch {
+	case !l.Facts.isImporter(), l.State == Silent, l.State == Leaving:
+		return ""
+	case l.Facts.Skip != "":
+		return l.Facts.Skip
+	case l.State == Rejected, l.State == Accepted && hasCandidate:
+		return string(l.State)
+	case l.State == Accepted:
+		return "current"
+	case hasCandidate:
+		return "trying"
+	}
+	return skips[SkipBehind]
+}
+
 // DocumentReaders counts the readers of a document that report, or are in a crash back-off.
 type DocumentReaders struct {
 	Request *Request

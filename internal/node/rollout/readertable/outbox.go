@@ -8,7 +8,7 @@ import (
 
 const (
 	// reportBytes is the memory of a queued report, excluding its strings.
-	reportBytes = 408
+	reportBytes = 424
 	// batchBytes limits a batch by the same measure. JSON escaping may make it six times as large.
 	batchBytes = 512 << 10
 	// maxLost limits the namespaces that a batch names as lost.
@@ -20,6 +20,9 @@ type Batch struct {
 	// From identifies the outbox, unless it is 0.
 	From    uint32
 	Reports []Report
+	// Imports has the reports of importers. A leader of 0.11.0 ignores this field. In Reports, it would take an
+	// importer for a script, and blame the candidate for its slowness.
+	Imports []Report `json:",omitempty"`
 	// Lost lists the namespaces whose reports the node dropped.
 	Lost []string `json:",omitempty"`
 	// LostAll replaces Lost if there are too many. Any namespace may then have lost reports.
@@ -104,7 +107,11 @@ func (o *Outbox) Next(now time.Time) (b Batch, delivered func()) {
 	for i := 0; i < len(o.queue) && size < batchBytes; i++ {
 		q := o.queue[i]
 		q.Age = now.Sub(q.at)
-		b.Reports = append(b.Reports, q.Report)
+		if q.Facts.isImporter() {
+			b.Imports = append(b.Imports, q.Report)
+		} else {
+			b.Reports = append(b.Reports, q.Report)
+		}
 		lastNumber = q.Number
 		size += q.bytes()
 	}

@@ -108,10 +108,12 @@ const gapCauseMemory = "reports were dropped for lack of memory; raise the membe
 
 // Add records a node's batch.
 func (t *Table) Add(b *Batch, now time.Time) {
-	for i := range b.Reports {
-		t.add(b.From, &b.Reports[i], now)
-		if t.bytes > t.maxBytes {
-			t.evict(now)
+	for _, reports := range [...][]Report{b.Reports, b.Imports} {
+		for i := range reports {
+			t.add(b.From, &reports[i], now)
+			if t.bytes > t.maxBytes {
+				t.evict(now)
+			}
 		}
 	}
 	lostAll := b.LostAll

@@ -18,11 +18,8 @@ import (
 // errUnreadable replaces a library's message, which may quote a value.
 var errUnreadable = errors.New("the file is not UTF-8, or has a character that its format forbids")
 
-var (
-	springFileName = regexp.MustCompile(`(^|/)(application|bootstrap)[^/]*$`)
-	// listIndex matches a member name such as 0, with which a patch tries to address an item.
-	listIndex = regexp.MustCompile(`^\[?[0-9]+\]?$`)
-)
+// listIndex matches a member name such as 0, with which a patch tries to address an item.
+var listIndex = regexp.MustCompile(`^\[?[0-9]+\]?$`)
 
 // nestedFile is a parsed JSON, YAML or TOML file.
 type nestedFile struct {
@@ -56,7 +53,7 @@ func parseNested(text string, part document.Part) (*nestedFile, error) {
 		return root.member("spring") != nil || f.dottedNames(root)["spring"] != nil
 	}
 	f.isSpring = format == document.YAML &&
-		(springFileName.MatchString(part.Key) || slices.ContainsFunc(roots, hasSpringField))
+		(springboot.IsFileName(part.Key) || slices.ContainsFunc(roots, hasSpringField))
 	return f, nil
 }
 
@@ -82,6 +79,11 @@ func (f *nestedFile) wantedRoots(patch *node) ([]*node, error) {
 		patch = withoutAbsentRemovals(f.roots[0], patch)
 		if patch == nil {
 			return f.roots, nil
+		}
+		for _, member := range patch.entries {
+			if f.roots[0].member(member.name) == nil {
+				f.warnIfLooksLikePath(f.roots[0], member.name)
+			}
 		}
 		return []*node{mergePatch(f.roots[0], patch)}, nil
 	}
@@ -277,13 +279,20 @@ func (f *nestedFile) pathOfNewField(root *node, c change) ([]string, error) {
 	if namesItem || (parent.kind == kindList && listIndex.MatchString(name)) {
 		return nil, errListItem
 	}
-	looksLikePath := depth == 0 && strings.Contains(name, ".") && len(f.dottedNames(root)) == 0
-	if looksLikePath && !f.isSpring && !c.isRemoval() {
+	if depth == 0 && !c.isRemoval() {
+		f.warnIfLooksLikePath(root, name)
+	}
+	return path, nil
+}
+
+// warnIfLooksLikePath warns of a new top-level field such as "db.pool", which probably means the field pool of db. It
+// accepts such a name in a Spring file, and in a file that has dotted names already.
+func (f *nestedFile) warnIfLooksLikePath(root *node, name string) {
+	if strings.Contains(name, ".") && !f.isSpring && len(f.dottedNames(root)) == 0 {
 		f.warnings = append(f.warnings, fmt.Sprintf(
 			`the new field %q has a dot in its name, and is not nested; write a nested field as in {"db":{"pool":16}}`,
 			name))
 	}
-	return path, nil
 }
 
 // findDotted returns the paths below an object that give a name when they are joined with dots.

@@ -282,3 +282,22 @@ func TestApplyToManyFields(t *testing.T) {
 		}
 	}
 }
+
+func TestApplyWarnsOfADottedNameInEveryNestedFormat(t *testing.T) {
+	for _, c := range []struct {
+		key, file, patch string
+		want             int
+	}{
+		{jsonKey, `{"db":{"pool":8}}`, `{"db.pool":32}`, 1},
+		{jsonKey, `{"db":{"pool":8}}`, `{"db.pool":null}`, 0},
+		{jsonKey, `{"db":{"pool":8}}`, `{"db":{"example.com":1}}`, 0},
+		{jsonKey, `{"editor.tabSize":2}`, `{"editor.wrap":true}`, 0},
+		{yamlKey, "db: {pool: 8}\n", `{"db.size":32}`, 1},
+		{tomlFileKey, "[db]\npool = 8\n", `{"db.pool":32}`, 1},
+	} {
+		got, err := Apply(document.Part{Key: c.key, Value: []byte(c.file)}, []byte(c.patch))
+		if err != nil || len(got.Warnings) != c.want {
+			t.Errorf("Apply(%s, %s) warns %q, %v; want %d warnings", c.file, c.patch, got.Warnings, err, c.want)
+		}
+	}
+}

@@ -198,3 +198,28 @@ func TestManyFieldWarningsLeaveTheOutputOfTxnAlone(t *testing.T) {
 		t.Errorf("txn --dry-run prints %q, want %q", got.out, want)
 	}
 }
+
+func TestOnlyPutSuggestsAPatchForAShrinkingFile(t *testing.T) {
+	g := newAPIFixture(t)
+	g.want("put pay app.yaml -", "a: 1\n", exitOK, "")
+	revision := strings.TrimSpace(g.want("put pay app.yaml -", "a: 1\nb: 2\nc: 3\n", exitOK, "").out)
+	for line, want := range map[string]bool{
+		"put pay app.yaml -": true, "revert pay " + revision: false,
+		`patch pay app.yaml --if-match '*' --value '{"b":null,"c":null}'`: false,
+	} {
+		got := g.want(line+" --dry-run", "a: 1\n", exitOK, "shrinks from 3 fields to 1").err
+		if strings.Contains(got, "patch") != want || strings.Contains(got, "restore") {
+			t.Errorf("%s prints %q, want no advice to restore, and advice to patch: %t", line, got, want)
+		}
+	}
+}
+
+func TestCheckTakesNoRespelledSectionForLost(t *testing.T) {
+	for name, want := range map[string]bool{"application.yaml": false, "app.yaml": true} {
+		g := newEnvironments(t, fileTree{"base/" + name: "db:\n  maxSize: 3\n", "prod/a.txt": "a", "staging/a.txt": "a"})
+		g.saveConfig(fileTree{"base/" + name: "db.max-size: 3\n"})
+		if got := g.want("check"+gateFlags, "", exitOK, "").err; strings.Contains(got, "lose the section /db") != want {
+			t.Errorf("check of a respelled %s prints %q, want a warning of the section: %t", name, got, want)
+		}
+	}
+}

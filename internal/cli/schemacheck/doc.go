@@ -10,7 +10,8 @@
 //	store.go      reading the keys and channels that the caller may see
 //	stacks.go     which keys readers merge
 //	merged.go     each merged document, before and after the change
-//	losses.go     sections, files and layers that readers would lose
+//	losses.go     sections and files that readers would lose; layer_changes.go does that for layers
+//	misnamed.go   files whose names differ between the layers
 //	changes.go    fields that change their kind, or stop overriding
 //	pairs.go      overlays that are named for their layer
 //	validate.go   applying the schemas; validate_node.go has a node apply them

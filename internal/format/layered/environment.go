@@ -9,12 +9,15 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// Pair is a file of the base, with the overlays that are named for their layer and override it.
+// This file tells which keys make up each file of one environment. In its examples, prod has the layers base/ and
+// prod/. A key is a layer followed by a name: base/application.yaml has the name application.yaml.
+
+// Pair is a file of the base, with the overlays that override it under another name, as prod/application-prod.yaml
+// does base/application.yaml. The program's framework merges them. A comparison by name alone would miss that.
 type Pair struct {
-	// Names are relative to the layers. The base's name comes first.
+	// Names has the base's name, and then the overlays' names.
 	Names []string `json:"names"`
-	// Keys lists the existing sources in the framework's order: by name, and then by layer. A render of Names merges
-	// the same keys, but by layer first.
+	// Keys lists the existing keys with those names, by name and then by layer. A later key wins in the framework.
 	Keys []string `json:"keys"`
 	// Profile lists the profiles under which Spring Boot or Quarkus reads the overlays. It is "" for other files.
 	Profile string `json:"profile,omitempty"`
@@ -22,51 +25,53 @@ type Pair struct {
 
 // Pairs returns the pairs among the keys of some layers. keys must be sorted.
 func Pairs(layers, keys []string) []Pair {
-	stack := Stack{Layers: layers}
-	overlays := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !stack.hasNamedOverlay(key) })
+	environment := Stack{Layers: layers}
+	overlays := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !environment.hasNamedOverlay(key) })
 	var pairs []Pair
-	for _, found := range FindPairs(overlays, keys, []Stack{stack}) {
+	for _, found := range FindPairs(overlays, keys, []Stack{environment}) {
 		var pair Pair
+		// Candidates has each of the pair's names in each layer, even if no such key exists.
 		for _, key := range found.Candidates {
 			if _, exists := slices.BinarySearch(keys, key); !exists {
 				continue
 			}
 			pair.Keys = append(pair.Keys, key)
-			name := strings.TrimPrefix(key, layers[stack.LayerIndex(key)])
+			name := strings.TrimPrefix(key, layers[environment.LayerIndex(key)])
 			if !slices.Contains(pair.Names, name) {
 				pair.Names = append(pair.Names, name)
 			}
 		}
-		if slices.Contains([]string{"application.yaml", "application.properties"}, Relax(path.Base(pair.Names[0]))) {
-			pair.Profile = stack.profile()
+		baseName := Relax(path.Base(pair.Names[0])) // Relax turns .yml into .yaml.
+		if baseName == "application.yaml" || baseName == "application.properties" {
+			pair.Profile = environment.profile() // For prod/, that is "prod".
 		}
 		pairs = append(pairs, pair)
 	}
 	return pairs
 }
 
-// Environment holds the values of some layers, and finds the sources of each file.
+// Environment holds the values of one environment's keys, and looks them up by name.
 type Environment struct {
-	Layers []string
-	values map[string]document.Part
-	// pairs has each pair under all its names.
-	pairs map[string]Pair
+	// Layers lists the environment's folders, the base first.
+	Layers      []string
+	valuesByKey map[string]document.Part
+	pairsByName map[string]Pair
 }
 
-// NewEnvironment pairs the files of some layers. values is indexed by key.
-func NewEnvironment(layers []string, values map[string]document.Part) *Environment {
-	e := &Environment{Layers: layers, values: values, pairs: map[string]Pair{}}
-	for _, pair := range Pairs(layers, slices.Sorted(maps.Keys(values))) {
+// NewEnvironment returns the environment with the given layers and values, and finds its pairs.
+func NewEnvironment(layers []string, valuesByKey map[string]document.Part) *Environment {
+	e := &Environment{Layers: layers, valuesByKey: valuesByKey, pairsByName: map[string]Pair{}}
+	for _, pair := range Pairs(layers, slices.Sorted(maps.Keys(valuesByKey))) {
 		for _, name := range pair.Names {
-			e.pairs[name] = pair
+			e.pairsByName[name] = pair
 		}
 	}
 	return e
 }
 
-// Names returns the names of the files, relative to their layers. They are unsorted, and may repeat.
+// Names returns the name of each key, unsorted. A name repeats if several layers have it.
 func (e *Environment) Names() (names []string) {
-	for key := range e.values {
+	for key := range e.valuesByKey {
 		for _, layer := range e.Layers {
 			if name, isInLayer := strings.CutPrefix(key, layer); isInLayer {
 				names = append(names, name)
@@ -76,11 +81,12 @@ func (e *Environment) Names() (names []string) {
 	return names
 }
 
-// Sources returns the values of some names in some of the layers, in the order of Pair.Keys.
+// Sources returns the values to merge for some names: for app.yaml, those of base/app.yaml and prod/app.yaml, if they
+// exist. It looks only in the given layers, so that a caller can compare just the layers that environments share.
 func (e *Environment) Sources(layers []string, names ...string) (sources []document.Part) {
 	for _, name := range names {
 		for _, layer := range layers {
-			if value, exists := e.values[layer+name]; exists {
+			if value, exists := e.valuesByKey[layer+name]; exists {
 				sources = append(sources, value)
 			}
 		}
@@ -88,18 +94,20 @@ func (e *Environment) Sources(layers []string, names ...string) (sources []docum
 	return sources
 }
 
-// PairOf returns the pair to which a name belongs. For any other name, the result has only that name, and no keys.
+// PairOf returns the pair that has a name, as its base or as an overlay. For any other name, it returns a Pair with
+// only that name and no keys, so that callers can always read Names[0].
 func (e *Environment) PairOf(name string) Pair {
-	if pair, isPaired := e.pairs[name]; isPaired {
+	if pair, isPaired := e.pairsByName[name]; isPaired {
 		return pair
 	}
 	return Pair{Names: []string{name}}
 }
 
-// WithOverlays returns the sources of a name in some of the layers. If the name is the base of a pair, they include the
-// paired overlays.
+// WithOverlays is Sources for one name, but adds the overlays if that name is the base of a pair. For
+// application.yaml, it also returns prod/application-prod.yaml.
 func (e *Environment) WithOverlays(layers []string, name string) []document.Part {
-	if pair := e.PairOf(name); pair.Names[0] == name {
+	pair := e.PairOf(name)
+	if pair.Names[0] == name {
 		return e.Sources(layers, pair.Names...)
 	}
 	return e.Sources(layers, name)

@@ -6,7 +6,7 @@
 //	list.go      channel list
 //	readers.go   readers list and wait
 //	start.go     rollout start
-//	preview.go   the fields that a rollout changes; snapshot.go reads its sides, and preview_shared.go marks them
+//	preview.go   the fields that a rollout changes; snapshot.go reads the keys, and preview_print.go prints them
 //	rollout.go   rollout wait, status, promote, withdraw and undo
 //	approve.go   rollout approve
 //	health.go    the failing readers in every summary

@@ -9,7 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// This file marks the new values that another environment, such as staging, has tried and taken back. It compares
+// This file warns of the new values that another environment, such as staging, has tried and taken back. It compares
 // merged files, so it finds a value in a shared layer, and also a copy in this channel's own layer.
 
 // maxComparedReversals limits the withdrawn or undone releases of one channel that a preview reads.
@@ -42,7 +42,7 @@ func (p *preview) reversalsOf(ctx context.Context, other *client.Channel) (rever
 		add(reversal{change.Release, change.State})
 	}
 	// Withdrawn names one release for each key, but the fields of a file may come from several.
-	recent := client.ActivityOptions{Namespace: p.reader.namespace, Kind: markWithdrawn, After: other.StableSince}
+	recent := client.ActivityOptions{Namespace: p.reader.namespace, Kind: warningWithdrawn, After: other.StableSince}
 	page, err := p.reader.client.Activity(ctx, recent)
 	if err != nil {
 		return reversals
@@ -55,8 +55,8 @@ func (p *preview) reversalsOf(ctx context.Context, other *client.Channel) (rever
 	return reversals
 }
 
-// addReversalMarks marks the changes that another channel has taken back. These marks come first.
-func (p *preview) addReversalMarks(
+// addReversalWarnings warns of the changes that another channel has taken back. These warnings come first.
+func (p *preview) addReversalWarnings(
 	ctx context.Context, changes []fileChange, other *client.Channel, theirStable *snapshot,
 ) error {
 	for _, r := range p.reversalsOf(ctx, other) {
@@ -76,11 +76,11 @@ func (p *preview) addReversalMarks(
 			if len(fields) == 0 {
 				continue
 			}
-			m := mark{Channel: other.Name, Kind: string(r.state), Release: r.release}
+			w := channelWarning{Channel: other.Name, Kind: string(r.state), Release: r.release}
 			if len(change.Fields) > 0 { // The names of a hidden file's fields are sensitive too.
-				m.Fields = fields
+				w.Fields = fields
 			}
-			change.Marks = slices.Insert(change.Marks, 0, m)
+			change.ChannelWarnings = slices.Insert(change.ChannelWarnings, 0, w)
 		}
 	}
 	return nil

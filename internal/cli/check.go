@@ -7,7 +7,6 @@ import (
 	"os"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -220,9 +219,6 @@ func readCheckDirectory(env *command.Env, opts *checkOptions) ([]exchange.Declar
 			return nil, fmt.Errorf("%s is a ConfigSet; name that file instead of its directory", item.Origin)
 		}
 	}
-	if opts.prefix != "" && !strings.HasSuffix(opts.prefix, "/") {
-		env.Warnf("prefix %q makes keys such as %q; did you mean %q?",
-			opts.prefix, opts.prefix+source.Items[0].Key, opts.prefix+"/")
-	}
+	env.WarnOfMissingSlash(opts.prefix, source.Items)
 	return []exchange.DeclaredSet{{Name: opts.path, Prefix: opts.prefix, Items: source.Items}}, nil
 }

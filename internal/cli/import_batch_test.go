@@ -107,9 +107,9 @@ func TestBatchesKeepConcurrentWritesAndSurviveLostResponses(t *testing.T) {
 		status, ours int
 		says         string
 	}{
-		{"create conflicts", put, false, false, exitChanged, 70, "stopped at key 71 of 100"},
-		{"update conflicts", put, true, false, exitChanged, 70, "0 created, 70 changed"},
-		{"update of a deleted key", remove, true, false, exitChanged, 70, "k/0070"},
+		{"create conflicts", put, false, false, exitChanged, 0, `another writer changed "k/0070"`},
+		{"update conflicts", put, true, false, exitChanged, 0, "0 created, 0 changed"},
+		{"update of a deleted key", remove, true, false, exitChanged, 0, "k/0070"},
 		{"create lost", "", false, true, exitOK, 100, "100 created"},
 		{"update lost", "", true, true, exitOK, 100, "100 changed"},
 		{"create lost, then changed", put, false, true, exitChanged, 99, "k/0070"},
@@ -130,14 +130,30 @@ func TestBatchesKeepConcurrentWritesAndSurviveLostResponses(t *testing.T) {
 	}
 }
 
-func TestABatchStopsAtTheKeyThatASchemaRefuses(t *testing.T) {
+func TestRefusedImportWritesNothingAndNamesEachKey(t *testing.T) {
 	url := startNode(t)
+	succeed(t, url, "", "put", "pay", "old", "--value", "1")
+	wantRun(t, url, `{"type":"object"}`, "schema put pay k/0001 -", exitOK, "")
 	wantRun(t, url, `{"type":"object"}`, "schema put pay k/0070 -", exitOK, "")
-	source := strings.ReplaceAll(numberedLines(100, "1"), `"text"`, `"type":"application/json","text"`)
-	alone := runCommand(t.Context(), url, strings.Split(source, "\n")[70], "import", "pay", "-")
-	wantRun(t, url, source, "import pay - --dry-run", alone.status, "stopped at key 71 of 100", "70 would be created")
-	wantRun(t, url, source, "import pay -", alone.status, "stopped at key 71 of 100",
-		"standard input:71", "70 created", "earlier writes stay")
+	wantRun(t, url, `{"type":"object"}`, "schema put pay k/0290 -", exitOK, "")
+	for _, c := range []struct {
+		keys           int
+		flags, refused string
+	}{
+		{100, "", `"k/0001", "k/0070"`},
+		{100, "--prune", `"k/0001", "k/0070"`},
+		{100, "--dry-run", `"k/0001", "k/0070"`},
+		{100, "--atomic", `"k/0001", "k/0070"`},
+		{100, "--atomic --dry-run", `"k/0001", "k/0070"`},
+		{300, "", `"k/0001", "k/0070", "k/0290"`}, // three transactions at this feature level
+	} {
+		source := strings.ReplaceAll(numberedLines(c.keys, "1"), `"text"`, `"type":"application/json","text"`)
+		wantRun(t, url, source, "import pay - "+c.flags, exitFailure, "standard input:2", "schema_violation",
+			"nothing was written, because the store refuses "+c.refused+"\n", `key "k/0070", line 1: the value is`)
+		if stored := storedLines(t, newTestClient(t, url), "pay"); len(stored) != 1 {
+			t.Fatalf("import of %d keys %s leaves %q, want only the old key", c.keys, c.flags, stored)
+		}
+	}
 }
 
 func TestBatchesNeedRightsOnlyOnTheirKeys(t *testing.T) {
@@ -147,5 +163,58 @@ func TestBatchesNeedRightsOnlyOnTheirKeys(t *testing.T) {
 	delete(g.env, "CONCLAVE_ADMIN_TOKEN_FILE")
 	g.want("import pay - --token-file app", numberedLines(200, "a"), exitOK, "200 created")
 	g.want("import pay - --token-file app", numberedLines(200, "b")+`{"key":"z","text":""}`,
-		exitDenied, "stopped at key 201 of 201")
+		exitDenied, "nothing was written")
+	g.want("get pay k/0000 --token-file app", "", exitOK, "a")
+}
+
+func TestLargeImportChecksPermissionsFirst(t *testing.T) {
+	g := newAPIFixture(t)
+	g.want("put pay z --value 1", "", exitOK, "")
+	g.want("access set pay -",
+		`rules: [{who: [token:app], may: [read], keys: [""]}, {who: [token:app], may: [write], keys: [k/]}]`, exitOK, "")
+	g.want("access mode enforced", "", exitOK, "")
+	delete(g.env, "CONCLAVE_ADMIN_TOKEN_FILE")
+	g.want("import pay - --token-file app", numberedLines(1200, "a")+`{"key":"y","text":""}`, exitDenied, `refuses "y"`)
+	g.want("import pay - --token-file app --prune", numberedLines(1200, "a"), exitDenied, "nothing was written")
+	g.want("get pay k/0000 --token-file app", "", exitNotFound, "")
+}
+
+func TestLargeImportChecksTheQuotaFirst(t *testing.T) {
+	g := newAPIFixture(t)
+	g.want("settings set pay --quota 1MiB", "", exitOK, "")
+	g.want("import pay -", numberedLines(1100, strings.Repeat("a", 1000)), exitFailure, "the quota of namespace pay")
+	g.want("get pay k/0000", "", exitNotFound, "")
+	// Only the growth counts.
+	g.want("import pay -", numberedLines(1100, strings.Repeat("a", 600)), exitOK, "1100 created")
+	g.want("import pay -", numberedLines(1100, strings.Repeat("b", 600)), exitOK, "1100 changed")
+}
+
+func TestImportSplitsWhatAProxyFindsTooLarge(t *testing.T) {
+	g := newAPIFixture(t)
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ContentLength > 4000 {
+			w.WriteHeader(http.StatusRequestEntityTooLarge)
+			return
+		}
+		g.server.Config.Handler.ServeHTTP(w, r)
+	}))
+	defer proxy.Close()
+	line, source := "import pay - --endpoint "+proxy.URL, numberedLines(10, strings.Repeat("a", 1000))
+	g.want("schema set pay k/0009 -", `{"type":"object"}`, exitOK, "")
+	g.want(line, source, exitFailure, `nothing was written, because the store refuses "k/0009"`)
+	g.want("schema delete pay k/0009", "", exitOK, "")
+	g.want(line, source, exitOK, "10 created")
+}
+
+func TestImportAndCheckWarnOfTheSamePrefixes(t *testing.T) {
+	g := newAPIFixture(t)
+	g.saveConfig(fileTree{"base/app.yaml": "a: 1\n"})
+	for prefix, want := range map[string]bool{"app": true, "app/": false, "team-": false} {
+		for _, name := range []string{"check", "import"} {
+			got := g.want(name+" pay config --strict --prefix "+prefix, "", exitOK, "").err
+			if strings.Contains(got, "did you mean") != want {
+				t.Errorf("%s --prefix %s prints %q, want a warning of the prefix: %t", name, prefix, got, want)
+			}
+		}
+	}
 }

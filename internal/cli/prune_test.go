@@ -28,7 +28,8 @@ func interceptFirst(
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	var seen atomic.Bool
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != method || seen.Swap(true) {
+		isDryRun := r.URL.Path == "/v1/check"
+		if r.Method != method || isDryRun || seen.Swap(true) {
 			proxy.ServeHTTP(w, r)
 			return
 		}
@@ -64,7 +65,7 @@ func TestPruneKeepsConcurrentWrites(t *testing.T) {
 		command, before, theirs, left string
 		status                        int
 	}{
-		{"import pay - --format dotenv --prune", "POST", "K001", "A K000 K001", exitChanged},
+		{"import pay - --format dotenv --prune", "POST", "K001", "K000 K001", exitChanged},
 		{"import pay - --format dotenv --prune", "POST", "new", "A new", exitOK},
 		{"import pay - --format dotenv --prune", "POST", "A", "A K000 K001", exitChanged}, // a failed write prunes nothing
 		{"import pay - --format dotenv --prune --atomic", "POST", "K001", "K000 K001", exitChanged},

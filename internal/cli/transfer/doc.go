@@ -8,6 +8,7 @@
 //	import.go           import: reading the source, the steps and the summary
 //	import_check.go     warnings, and the checks of --strict
 //	import_compare.go   comparing the source with the store
+//	import_refusals.go  the dry runs that find the refused keys
 //	import_batch.go     writing in batches
 //	import_atomic.go    writing in one transaction
 //	import_write.go     one request, and its retry after a lost response

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/signal"
 	"runtime/debug"
@@ -20,6 +21,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node"
 	"github.com/conclave-dev/conclave/internal/node/memory"
 	"github.com/conclave-dev/conclave/internal/redact"
+	"github.com/conclave-dev/conclave/internal/repeatedflag"
 )
 
 // version is set by the build.
@@ -58,5 +60,26 @@ func command() *cobra.Command {
 	c := newRunCommand()
 	c.AddCommand(newDevCommand(), newForkBackupCommand(), newRecoverCommand(), newRestoreCommand())
 	c.CompletionOptions.DisableDefaultCmd = true
+	guard := new(repeatedflag.Guard)
+	guard.WatchCommands(c)
+	c.PersistentPreRun = func(called *cobra.Command, _ []string) { warnOfRepeatedFlags(called, guard) }
 	return c
+}
+
+// warnOfRepeatedFlags logs each flag that has dropped a value. It runs first, because the loss may make the command
+// fail.
+func warnOfRepeatedFlags(called *cobra.Command, guard *repeatedflag.Guard) {
+	warnings := guard.Warnings(map[string]string{"initial-peers": repeatedflag.UseCommas})
+	if len(warnings) == 0 {
+		return
+	}
+	stderr := bounded.NewLogQueue(called.ErrOrStderr())
+	defer stderr.Flush()
+	logger := slog.New(slog.NewTextHandler(stderr, nil))
+	if format := called.Flag("log-format"); format != nil && format.Value.String() == "json" {
+		logger = slog.New(slog.NewJSONHandler(stderr, nil))
+	}
+	for _, warning := range warnings {
+		logger.Warn("a flag has dropped a value", "warning", warning)
+	}
 }

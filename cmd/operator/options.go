@@ -12,6 +12,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/conclave-dev/conclave/internal/repeatedflag"
 )
 
 // envNodeImage names the environment variable that sets the default of --node-image.
@@ -19,6 +21,11 @@ const envNodeImage = "CONCLAVE_NODE_IMAGE"
 
 // envFinalizerRole is the default of --finalizer-role. The chart sets it, because older images refuse the flag.
 const envFinalizerRole = "CONCLAVE_FINALIZER_ROLE"
+
+// listAdvice says how to give several values to the flags that take a list.
+var listAdvice = map[string]string{
+	"watch-namespaces": repeatedflag.UseCommas, "own-labels": repeatedflag.UseCommas, "no-proxy": repeatedflag.UseCommas,
+}
 
 // options holds the parsed flags.
 type options struct {
@@ -42,6 +49,8 @@ type options struct {
 	logFormat        string
 	logLevel         slog.Level
 	showVersion      bool
+	// flagWarnings name the flags that have dropped a value.
+	flagWarnings []string
 }
 
 // parseOptions reads the command line. Usage goes to output.
@@ -82,9 +91,11 @@ func parseOptions(args []string, getenv func(string) string, output io.Writer) (
 	flags.StringVar(&o.logFormat, "log-format", "json", "log format: json or text")
 	flags.TextVar(&o.logLevel, "log-level", slog.LevelInfo, "log level: debug, info, warn or error")
 	flags.BoolVar(&o.showVersion, "version", false, "print the version and exit")
-	if err := flags.Parse(args); err != nil {
+	var guard repeatedflag.Guard
+	if err := guard.Parse(flags, args); err != nil {
 		return options{}, err
 	}
+	o.flagWarnings = guard.Warnings(listAdvice)
 	if flags.NArg() > 0 {
 		return options{}, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	}

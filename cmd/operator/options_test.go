@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -68,5 +69,28 @@ func TestOptionsOfUpgradesAndFinalizers(t *testing.T) {
 	}
 	if _, err := parseOptions([]string{"--max-concurrent-upgrades=-1"}, getenv, t.Output()); err == nil {
 		t.Error("a negative limit: got no error, want one")
+	}
+}
+
+func TestEveryRepeatedFlagWarns(t *testing.T) {
+	var usage strings.Builder
+	getenv := func(string) string { return "image" }
+	_, _ = parseOptions([]string{"--help"}, getenv, &usage) // The error only says that it printed the help.
+	names := regexp.MustCompile(`(?m)^  -(\S+)`).FindAllStringSubmatch(usage.String(), -1)
+	if len(names) < 10 || !strings.Contains(usage.String(), "-concurrency int") {
+		t.Fatalf("the help is %q, want all flags with their types", usage.String())
+	}
+	for _, match := range names {
+		last, other := "--"+match[1]+"=1", "--"+match[1]+"=0"
+		if match[1] == "log-level" {
+			last, other = "--log-level=warn", "--log-level=debug"
+		}
+		for first, want := range map[string]int{last: 0, other: 1} {
+			args := []string{first, last, "--version"} // With --version, no value is validated.
+			o, err := parseOptions(args, getenv, io.Discard)
+			if err != nil || len(o.flagWarnings) != want {
+				t.Errorf("parseOptions(%q) warns %q, %v; want %d warnings", args, o.flagWarnings, err, want)
+			}
+		}
 	}
 }

@@ -42,6 +42,9 @@ func serve(ctx context.Context, o options) error {
 	defer stderr.Flush()
 	logger := newLogger(stderr, o)
 	stderr.ReportDropsTo(logger)
+	for _, warning := range o.flagWarnings {
+		logger.Warn("a flag has dropped a value", "warning", warning)
+	}
 	klog.SetSlogLogger(logger)
 	log := klog.Background()
 	ctrl.SetLogger(log)

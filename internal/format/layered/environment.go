@@ -26,9 +26,8 @@ type Pair struct {
 // Pairs returns the pairs among the keys of some layers. keys must be sorted.
 func Pairs(layers, keys []string) []Pair {
 	environment := Stack{Layers: layers}
-	overlays := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !environment.hasNamedOverlay(key) })
 	var pairs []Pair
-	for _, found := range FindPairs(overlays, keys, []Stack{environment}) {
+	for _, found := range allPairs(environment, keys) {
 		var pair Pair
 		// Candidates has each of the pair's names in each layer, even if no such key exists.
 		for _, key := range found.Candidates {

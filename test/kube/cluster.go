@@ -39,6 +39,7 @@ var namePattern = regexp.MustCompile(`^[a-z][a-z0-9]{0,7}$`)
 type settings struct {
 	Nodes      int           `json:"nodes"`      // how many nodes, numbered from 1
 	Bin        string        `json:"bin"`        // directory of the built programs
+	Programs   string        `json:"programs"`   // optional directory whose Kubernetes replaces the built one
 	Runc       string        `json:"runc"`       // path of the OCI runtime
 	EvictAfter time.Duration `json:"evictAfter"` // how long a pod tolerates a lost node
 }

@@ -16,6 +16,7 @@ import (
 const (
 	nameVariable  = "CONCLAVE_KUBE_NAME"
 	logsVariable  = "CONCLAVE_KUBE_LOGS"
+	caVariable    = "CONCLAVE_KUBE_CA"
 	assetVariable = "KUBEBUILDER_ASSETS"
 	helmVariable  = "HELM"
 )
@@ -48,7 +49,7 @@ func newRootCommand() *cobra.Command {
 		clusterCommand(&name, "start-api", "Start the API server again and return when it answers", (*cluster).startAPI),
 		clusterCommand(&name, "new-signing-key", "Sign tokens with a new key from the next start-api on",
 			(*cluster).newSigningKey),
-		launchCommand(), superviseCommand(&name),
+		launchCommand(), superviseCommand(&name), servicesCommand(&name),
 	)
 	return root
 }
@@ -95,6 +96,8 @@ func upCommand(name *string) *cobra.Command {
 	cmd.Flags().IntVar(&options.Nodes, "nodes", options.Nodes, "how many nodes")
 	cmd.Flags().DurationVar(&options.EvictAfter, "evict-after", options.EvictAfter,
 		"how long pods stay on a node that is lost")
+	cmd.Flags().StringVar(&options.Programs, "programs", os.Getenv(programsVariable),
+		"folder with the servers and kubectl of another Kubernetes version (default $"+programsVariable+")")
 	return cmd
 }
 
@@ -106,6 +109,9 @@ func (s *settings) complete(ctx context.Context) error {
 	if s.EvictAfter < 0 {
 		return fmt.Errorf("--evict-after %v: want no less than 0", s.EvictAfter)
 	}
+	if err := s.resolvePrograms(); err != nil {
+		return err
+	}
 	if err := doctor(ctx); err != nil {
 		return err
 	}
@@ -113,7 +119,7 @@ func (s *settings) complete(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := cache.build(ctx, components()); err != nil {
+	if err := cache.build(ctx, s.neededComponents()); err != nil {
 		return err
 	}
 	s.Bin = cache.bin()

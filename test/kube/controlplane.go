@@ -7,17 +7,19 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 )
 
-// startControlPlane starts etcd and the API server. It calls onExit if either exits.
+// startControlPlane starts etcd, the API server and kube's own services. It calls onExit if one exits.
 func (c *cluster) startControlPlane(onExit func(error)) error {
 	if err := makeCgroup(c.controlPlaneCgroup()); err != nil {
 		return err
 	}
 	raiseCPUWeight(c.name)
+	if err := c.startServices(onExit); err != nil {
+		return err
+	}
 	if err := c.startProgram("etcd", c.etcdArgs(), nil, onExit); err != nil {
 		return err
 	}
@@ -107,7 +109,7 @@ func (c *cluster) startProgram(name string, args, binds []string, onExit func(er
 		netns: c.controlPlaneNetns(),
 		binds: binds,
 		log:   c.log(name),
-		argv:  append([]string{filepath.Join(c.Bin, name)}, args...),
+		argv:  append([]string{c.program(name)}, args...),
 	}, onExit)
 }
 
@@ -155,7 +157,7 @@ func (c *cluster) controllerManagerArgs() []string {
 // apply runs kubectl apply with a manifest.
 func (c *cluster) apply(ctx context.Context, manifest []byte) error {
 	return inNetns(c.controlPlaneNetns(), func() error { // A child process inherits the thread's namespace.
-		cmd := exec.CommandContext(ctx, filepath.Join(c.Bin, "kubectl"),
+		cmd := exec.CommandContext(ctx, c.program("kubectl"),
 			"apply", "--filename=-", "--cache-dir="+c.path("kubectl-cache"))
 		cmd.Env = c.daemonEnv()
 		cmd.Stdin = bytes.NewReader(manifest)

@@ -10,5 +10,5 @@
 // the whole cluster, and can disconnect nodes or power them off.
 //
 // It ends only processes that it started. After kube down, no process, namespace, mount, cgroup or
-// file of the cluster remains. It never pulls an image, and a cluster can't reach another network.
+// file of the cluster remains. Nodes pull only from the cluster's own registries, and can't reach another network.
 package main

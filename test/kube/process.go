@@ -16,9 +16,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// provisionerDir is where the host-path provisioner creates volumes. The path isn't configurable.
-const provisionerDir = "/tmp/hostpath_pv"
-
 // processSpec describes a process of the cluster: its command, cgroup and namespaces.
 type processSpec struct {
 	group string   // cgroup that the command starts in
@@ -65,6 +62,7 @@ func (c *cluster) daemonEnv() []string {
 		"PATH=" + c.Bin + ":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
 		"KUBECONFIG=" + c.kubeconfig(),
 		"HOME=/root",
+		"SSL_CERT_FILE=" + c.path("pki", "ca.crt"), // With it, containerd trusts the cluster's registries.
 	}
 }
 
@@ -169,6 +167,7 @@ func (c *cluster) userEnv() map[string]string {
 		"PATH":        filepath.Dir(c.tool()) + ":" + c.Bin + ":" + os.Getenv("PATH"),
 		nameVariable:  c.name,
 		logsVariable:  c.path("log"),
+		caVariable:    c.path("pki", "ca.crt"),
 		assetVariable: cmp.Or(os.Getenv(assetVariable), c.Bin),
 		helmVariable:  filepath.Join(c.Bin, "helm"),
 	}

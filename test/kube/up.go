@@ -100,6 +100,10 @@ func (c *cluster) prepare(ctx context.Context) error {
 	if err := copyProgram("/proc/self/exe", c.tool()); err != nil {
 		return err
 	}
+	// exec has this folder first in its PATH, so clients get the kubectl of the cluster's version.
+	if err := os.Symlink(c.program("kubectl"), c.path("bin", "kubectl")); err != nil {
+		return err
+	}
 	if err := c.makeKeys(); err != nil {
 		return err
 	}

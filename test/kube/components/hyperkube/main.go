@@ -23,17 +23,10 @@ import (
 // programs maps the name in argv[0] to the program that runs.
 var programs = map[string]func() *cobra.Command{
 	"kube-apiserver":          apiserver.NewAPIServerCommand,
-	"kube-controller-manager": newControllerManager,
+	"kube-controller-manager": controllermanager.NewControllerManagerCommand,
 	"kube-scheduler":          func() *cobra.Command { return scheduler.NewSchedulerCommand() },
 	"kubelet":                 func() *cobra.Command { return kubelet.NewKubeletCommand(context.Background()) },
 	"kube-proxy":              proxy.NewProxyCommand,
-}
-
-// newControllerManager starts the volume watch beside the controllers, since the provisioner that
-// makes the volumes is one of them.
-func newControllerManager() *cobra.Command {
-	go openVolumes(provisionerDir)
-	return controllermanager.NewControllerManagerCommand()
 }
 
 func main() {

@@ -47,7 +47,7 @@ func TestTemplates(t *testing.T) {
 		return executeTemplate(parsed, []byte(`{"n":[9007199254740993,1.10,1e400,-0,0,null],"s":"secret<","a-b":{"c":10}}`))
 	}
 	for text, want := range map[string]string{
-		`{{range .n}}{{.}} {{end}}`:                 "9007199254740993 1.10 1e400 -0 0 null ",
+		`{{range .n}}{{.}} {{end}}`:                 "9007199254740993 1.10 1e400 -0 0  ",
 		`{{json .n}}{{json .s}}`:                    `[9007199254740993,1.10,1e400,-0,0,null]"secret<"`,
 		`{{gt (index . "a-b" "c") 9}}`:              "true",
 		`{{not (or (index .n 4) (index .n 5))}}`:    "true",

@@ -146,7 +146,7 @@ func TestTemplateFunctions(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		`{{.x.y | default 1}} {{default 2 $.x}} {{index .x "y" | default 3}} {{default 4 (index . "x")}} {{.e | default 5}} {{.n | default 6}}`: "1 2 3 4 5 7",
-		`{{required "set n" .n}} {{join "," .l}} {{(split "," "a,b")._1}} {{splitList "," "a,b" | json}}`:                                       `7 a,1.10,null b ["a","b"]`,
+		`{{required "set n" .n}} {{join "," .l}} {{(split "," "a,b")._1}} {{splitList "," "a,b" | json}}`:                                       `7 a,1.10 b ["a","b"]`,
 		`{{toYaml .o | nindent 2}}`:                                   "\n  d: 1.10\n  \"on\": \"no\"\n  z: null",
 		`{{quote .n}} {{b64enc "hi"}} {{b64dec "aGk="}}`:              `"7" aGk= hi`,
 		`{{printf "%s %03d %v 1%%" .s .n .o.d}}`:                      "secret%! 007 1.10 1%",

@@ -196,7 +196,7 @@ func toTemplateValue(value any) any {
 		if n, err := v.Int64(); err == nil && strconv.FormatInt(n, 10) == string(v) {
 			return n
 		}
-		return decimal(v)
+		return newDecimal(v)
 	case map[string]any:
 		for name, member := range v {
 			v[name] = toTemplateValue(member)

@@ -35,8 +35,7 @@ var functions = template.FuncMap{
 	"index": index, "has": has, "json": toJSON, "toJson": toJSON, "toYaml": toYAML,
 	"default": defaultTo, "required": required, "join": join, "split": split, "splitList": splitList,
 	"indent": indent, "nindent": nindent, "b64dec": decodeBase64,
-	"quote":  withTextArgument(strconv.Quote),
-	"b64enc": withTextArgument(func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }),
+	"b64enc": encodeBase64,
 
 	"printf": printf, "print": withScalarArguments(fmt.Sprint), "println": withScalarArguments(fmt.Sprintln),
 	"html": withScalarArguments(template.HTMLEscaper), "js": withScalarArguments(template.JSEscaper),
@@ -45,11 +44,13 @@ var functions = template.FuncMap{
 	printFunction: scalarText, optionalFunction: optional,
 }
 
-// scalarText returns a scalar as a template prints it.
+// scalarText returns a scalar as a template prints it. A null is empty, as in Helm and in the format env.
 func scalarText(value any) (string, error) {
 	switch value.(type) {
 	case nil:
 		return "", errMissing
+	case null:
+		return "", nil
 	case map[string]any:
 		return "", errObject
 	case []any:
@@ -58,20 +59,16 @@ func scalarText(value any) (string, error) {
 	return fmt.Sprint(value), nil
 }
 
-// withTextArgument adapts a string function to take any scalar.
-func withTextArgument(convert func(string) string) func(any) (string, error) {
-	return func(value any) (string, error) {
-		s, err := scalarText(value)
-		return convert(s), err
-	}
-}
-
 // withScalarArguments wraps a formatting function so that it rejects objects, lists and missing values.
 func withScalarArguments(format func(...any) string) func(...any) (string, error) {
 	return func(values ...any) (string, error) {
-		for _, value := range values {
-			if _, err := scalarText(value); err != nil {
+		for i, value := range values {
+			text, err := scalarText(value)
+			if err != nil {
 				return "", err
+			}
+			if isNull(value) {
+				values[i] = text
 			}
 		}
 		return format(values...), nil
@@ -131,7 +128,9 @@ func optional(value any, path ...any) any {
 func has(value any, path ...any) bool {
 	if len(path) == 1 {
 		if list, ok := path[0].([]any); ok {
-			return slices.ContainsFunc(list, func(item any) bool { return fmt.Sprint(item) == fmt.Sprint(value) })
+			return slices.ContainsFunc(list, func(item any) bool {
+				return isNull(item) == isNull(value) && fmt.Sprint(item) == fmt.Sprint(value)
+			})
 		}
 	}
 	_, err := index(value, path...)
@@ -147,7 +146,7 @@ func defaultTo(fallback, value any) any {
 }
 
 func required(message string, value any) (any, error) {
-	if _, isNull := value.(null); isNull || value == nil || value == "" {
+	if isNull(value) || value == nil || value == "" {
 		return nil, safeError(message)
 	}
 	return value, nil
@@ -161,14 +160,22 @@ func join(separator string, value any) (string, error) {
 	if len(list)*len(separator) > outputBytesMax {
 		return "", errOutputLimit
 	}
-	texts := make([]string, len(list))
-	for i, element := range list {
-		var err error
-		if texts[i], err = scalarText(element); err != nil {
-			return "", err
+	texts, err := itemTexts(list)
+	return strings.Join(texts, separator), err
+}
+
+// itemTexts returns the text of each item of a list. Like Helm, it leaves out the nulls.
+func itemTexts(list []any) (texts []string, _ error) {
+	for _, item := range list {
+		text, err := scalarText(item)
+		if err != nil {
+			return nil, err
+		}
+		if !isNull(item) {
+			texts = append(texts, text)
 		}
 	}
-	return strings.Join(texts, separator), nil
+	return texts, nil
 }
 
 func splitList(separator string, value any) (list []any, err error) {
@@ -206,6 +213,11 @@ func nindent(width int, value any) (string, error) {
 	return "\n" + s, err
 }
 
+func encodeBase64(value any) (string, error) {
+	s, err := scalarText(value)
+	return base64.StdEncoding.EncodeToString([]byte(s)), err
+}
+
 func decodeBase64(value any) (string, error) {
 	s, err := scalarText(value)
 	if err != nil {
@@ -237,26 +249,39 @@ func toYAML(value any) (string, error) {
 	return strings.TrimSuffix(out.String(), "\n"), err
 }
 
-// null is JSON's null. It is false in a condition and prints as null. A nil would print as "<no value>".
+// null is JSON's null. It is false in a condition. A nil stands for a missing value.
 type null []struct{}
 
-// String implements fmt.Stringer.
-func (null) String() string { return "null" }
+func isNull(value any) bool {
+	_, ok := value.(null)
+	return ok
+}
 
 // MarshalYAML implements yaml.Marshaler.
 func (null) MarshalYAML() (any, error) { return nil, nil }
 
 // decimal is a number other than an int64. It prints its digits and fails in a comparison. A json.Number would
 // compare as text, with 10.5 below 9.5.
+//
+// A condition, default and empty take a slice of length 0 for false. So a zero such as 0.0 has that length, and keeps
+// its digits in the slice's capacity.
 type decimal []byte
 
+func newDecimal(number json.Number) decimal {
+	digits := slices.Clip([]byte(number))
+	if value, err := number.Float64(); err == nil && value == 0 {
+		return digits[:0]
+	}
+	return digits
+}
+
 // String implements fmt.Stringer.
-func (d decimal) String() string { return string(d) }
+func (d decimal) String() string { return string(d[:cap(d)]) }
 
 // MarshalJSON implements json.Marshaler.
-func (d decimal) MarshalJSON() ([]byte, error) { return d, nil }
+func (d decimal) MarshalJSON() ([]byte, error) { return []byte(d.String()), nil }
 
 // MarshalYAML implements yaml.Marshaler.
 func (d decimal) MarshalYAML() (any, error) {
-	return &yaml.Node{Kind: yaml.ScalarNode, Value: string(d)}, nil
+	return &yaml.Node{Kind: yaml.ScalarNode, Value: d.String()}, nil
 }

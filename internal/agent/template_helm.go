@@ -26,22 +26,21 @@ const (
 		regexMatch regexFind regexFindAll regexReplaceAll regexReplaceAllLiteral regexSplit regexQuoteMeta`
 	// helmNumberFunctions get it as a number.
 	helmNumberFunctions = "int int64 float64 add add1 sub mul div mod max min maxf minf ceil floor round"
-	// helmTextFunctions get it as the text that a template would print.
-	helmTextFunctions = "toString squote cat"
+	// helmTextFunctions get it as the text that a template would print. They leave out a null, quotes included.
+	helmTextFunctions = "quote squote cat"
 	// itemsMax limits the length of the list that the function until returns.
 	itemsMax = 100_000
 )
 
 // helmFunctions returns the functions listed above, each wrapped in callHelm, and the agent's own versions of
-// four more.
+// five more.
 func helmFunctions() template.FuncMap {
 	library := sprig.TxtFuncMap()
 	adapted := template.FuncMap{
-		"fromJson": fromJSON, "sortAlpha": sortAlpha,
+		"fromJson": fromJSON, "sortAlpha": sortAlpha, "keys": keys,
+		"toString": scalarText, // Sprig would print a null as <nil>.
 		// The agent redacts a template's errors, which may quote secrets. Only a safeError keeps its text.
 		"fail": func(message string) (string, error) { return "", safeError(message) },
-		// Sprig's keys would return the names in random order.
-		"keys": func(object map[string]any) []any { return toList(slices.Sorted(maps.Keys(object))) },
 	}
 	adapt := func(names string, convert func(any) (any, error)) {
 		for name := range strings.FieldsSeq(names) {
@@ -52,7 +51,7 @@ func helmFunctions() template.FuncMap {
 	}
 	adapt(helmValueFunctions, func(value any) (any, error) { return value, nil })
 	adapt(helmNumberFunctions, toNumber)
-	adapt(helmTextFunctions, func(value any) (any, error) { return scalarText(value) })
+	adapt(helmTextFunctions, toTextOrNil)
 	return adapted
 }
 
@@ -79,10 +78,16 @@ func callHelm(name string, function reflect.Value, convert func(any) (any, error
 		case parameterType.Kind() == reflect.Interface:
 			argument, err = convert(argument)
 		}
+		if _, isDecimal := argument.(decimal); isDecimal && isListParameter(name, i) {
+			err = safeError("the value is a number, and not a list") // Sprig would take its digits for the items.
+		}
 		if err != nil {
 			return nil, err
 		}
 		in[i] = reflect.ValueOf(argument)
+		if argument == nil && parameterType.Kind() == reflect.Interface {
+			in[i] = reflect.Zero(parameterType)
+		}
 	}
 	if resultTooLarge(name, in) {
 		return nil, errOutputLimit
@@ -104,6 +109,17 @@ func callHelm(name string, function reflect.Value, convert func(any) (any, error
 	default:
 		return result, nil
 	}
+}
+
+// isListParameter reports whether a function expects a list as the argument with an index.
+func isListParameter(name string, index int) bool {
+	switch name {
+	case "first", "rest", "last", "initial", "append", "prepend", "reverse", "uniq", "without", "compact":
+		return index == 0
+	case "chunk":
+		return index == 1
+	}
+	return name == "concat"
 }
 
 // resultTooLarge reports whether a call must be refused because of its result's size. A few functions build a
@@ -144,6 +160,23 @@ func toNumber(value any) (any, error) {
 	return nil, safeError("the value is not a number; correct it, or use default")
 }
 
+// toTextOrNil converts a scalar to text, and a null to the nil that Sprig knows.
+func toTextOrNil(value any) (any, error) {
+	if isNull(value) {
+		return nil, nil
+	}
+	return scalarText(value)
+}
+
+// keys returns the names in all objects. Sprig would return them in random order.
+func keys(objects ...map[string]any) []any {
+	var names []string
+	for _, object := range objects {
+		names = append(names, slices.Sorted(maps.Keys(object))...)
+	}
+	return toList(names)
+}
+
 func toList[T any](items []T) []any {
 	list := make([]any, len(items))
 	for i, item := range items {
@@ -153,11 +186,12 @@ func toList[T any](items []T) []any {
 }
 
 // sortAlpha converts the items to text, and sorts them.
-func sortAlpha(list []any) (_ []any, err error) {
-	texts := make([]string, len(list))
-	for i := 0; i < len(list) && err == nil; i++ {
-		texts[i], err = scalarText(list[i])
+func sortAlpha(value any) ([]any, error) {
+	list, isList := value.([]any)
+	if !isList {
+		list = []any{value}
 	}
+	texts, err := itemTexts(list)
 	slices.Sort(texts)
 	return toList(texts), err
 }

@@ -17,7 +17,7 @@ func TestHelmFunctions(t *testing.T) {
 		`{{(fromJson .json).n}} {{toString .rate}} {{squote .port}}`:           "12345678901234567890 2.50 '8080'",
 		`{{keys .db | join ","}} {{sortAlpha .hosts | join ","}}`:              "a,z a,b",
 		`{{regexSplit "-" "a-b" -1 | join ","}} {{range until 2}}{{.}}{{end}}`: "a,b 01",
-		`{{coalesce .none .rate}} {{first list}} {{dig "db" "x" "no" .}}`:      "2.50 null no",
+		`{{coalesce .none .rate}} {{first list}} {{dig "db" "x" "no" .}}`:      "2.50  no",
 		`{{dict "a" (list 1 .none) | toJson}} {{repeat .db.a "ab"}}`:           `{"a":[1,null]} abab`,
 		`{{has "a" .hosts}} {{has "c" .hosts}} {{list 8080 | has .port}}`:      "true false true",
 		`{{coalesce .gone .db.x "a"}} {{empty .gone}} {{.gone | empty}}`:       "a true true",

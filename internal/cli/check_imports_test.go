@@ -129,12 +129,14 @@ func TestCheckMergesTheStoredCopyOfAnUnreadableImport(t *testing.T) {
 
 func TestCheckRefusesASensitiveImportOutsideASensitivePrefix(t *testing.T) {
 	g := newPlatform(t)
-	g.grantPlatform(`"kafka/"`, `"kafka/prod/"`)
+	g.grantPlatform(`"kafka/"`, `"kafka/prod/kafka.yaml"`)
 	g.want("check shop -", importer(kafkaImport, "acks: all"), exitUsage,
 		`is sensitive, but key "app/base/kafka.yaml" is not`)
 
 	g.want("access sensitive add shop app/base/kafka.yaml", "", 0, "")
-	g.want("check shop - --strict", importer(kafkaImport, "acks: all"), 0, "valid")
+	// The other file of the import isn't sensitive, so its key needn't be.
+	g.want("check shop - --strict", importer(strings.Replace(kafkaImport, "[", "[modes.yaml, ", 1), "acks: all"),
+		0, "valid")
 	g.want("schema set shop app/base/kafka.yaml -", `{"additionalProperties": false}`, 0, "")
 	got := g.want("check shop -", importer(kafkaImport, "acks: all"), exitUsage, "fails the schema")
 	if strings.Contains(got.out+got.err, "brokers") {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
@@ -73,8 +74,12 @@ func (p *prediction) readImport(ctx context.Context, entry Import) ([]File, erro
 			p.reportUnread(entry, Invalid, fmt.Sprintf("its stable release has no file %q; correct keys", name))
 			return nil, nil
 		}
-		if sensitive.Any() && !p.env.Sensitive.Covers(p.in.Namespace, key) {
-			p.add(Invalid, key, "%s is sensitive, but key %q is not; import it under a sensitive prefix", entry.Source(), key)
+		isSensitiveSource := func(source string) bool {
+			return path.Base(source) == name && sensitive.Covers(entry.Namespace, source)
+		}
+		if slices.ContainsFunc(rendered.Sources, isSensitiveSource) && !p.env.Sensitive.Covers(p.in.Namespace, key) {
+			p.add(Invalid, key, "file %q of %s is sensitive, but key %q is not; import it under a sensitive prefix",
+				name, entry.Source(), key)
 			return nil, nil
 		}
 		value := tree[at].Bytes

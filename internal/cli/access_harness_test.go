@@ -14,6 +14,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/node/audit"
+	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/identity"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -30,7 +31,10 @@ type apiFixture struct {
 	env    map[string]string
 }
 
-func newAPIFixture(t *testing.T) *apiFixture {
+func newAPIFixture(t *testing.T) *apiFixture { return newAPIFixtureWithReaders(t, nil) }
+
+// newAPIFixtureWithReaders is newAPIFixture with a table for the readers' reports. Without one, the API drops them.
+func newAPIFixtureWithReaders(t *testing.T, readers gate.Readers) *apiFixture {
 	t.Chdir(t.TempDir())
 	t.Setenv("TMPDIR", t.TempDir())
 	g := &apiFixture{t: t}
@@ -42,7 +46,7 @@ func newAPIFixture(t *testing.T) *apiFixture {
 	g.check(err)
 	handler, err := httpapi.New(httpapi.Options{
 		Store: store, Cluster: alone, Disks: alone.disks, Audit: log, Hosts: []string{"cfg-1.cfg-peers.shop.svc"},
-		Identity: identity.New(identity.Options{AdminTokenFile: "admin"}),
+		Identity: identity.New(identity.Options{AdminTokenFile: "admin"}), Readers: readers,
 	})
 	g.check(err)
 	var running sync.WaitGroup

@@ -98,11 +98,11 @@ func reportRetainedData(ctx context.Context, env *command.Env, c *client.Client,
 	if err := warnOfReleases(ctx, env, c, namespace); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
+	listCtx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
-	channels, err := c.Channels(ctx, namespace, client.ChannelOptions{})
+	channels, err := c.Channels(listCtx, namespace, client.ChannelOptions{})
 	if command.Denied(err) {
-		env.Warnf("channels keep the records of their last rollouts, and you may not read the channels of %s", namespace)
+		env.Warnf("channels keep the records of their last rollouts, and their importers keep copies, but you may not read the channels of %s", namespace)
 		return nil
 	}
 	for _, ch := range channels {
@@ -113,6 +113,7 @@ func reportRetainedData(ctx context.Context, env *command.Env, c *client.Client,
 				"read them with: %s channel get %s %[1]s --output json%[4]s", ch.Name,
 				env.ProgramName(), namespace, command.ConnectionFlags(env))
 		}
+		rollouts.WarnOfImporters(ctx, env, c, namespace, &ch)
 	}
 	return err
 }

@@ -202,7 +202,7 @@ func channelGetCommand(env *command.Env) *cobra.Command {
 }
 
 func runChannelGet(ctx context.Context, env *command.Env, opts *channelTarget) error {
-	return opts.showSummary(ctx, env, func(s client.ChannelSummary) string {
+	return opts.showSummary(ctx, env, func(_ *client.Client, s client.ChannelSummary) string {
 		channel := &s.Channel
 		p := &channel.Policy
 		var lines []string

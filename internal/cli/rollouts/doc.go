@@ -10,6 +10,7 @@
 //	rollout.go   rollout wait, status, promote, withdraw and undo
 //	approve.go   rollout approve
 //	health.go    the failing readers in every summary
+//	importers.go the ConfigSets that import a channel
 //	withdrawn.go the warning of a withdrawn change that a rollout brings back
 //	wait.go      following a rollout; check.go runs its checks
 package rollouts

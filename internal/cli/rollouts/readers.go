@@ -21,9 +21,9 @@ func ReadersCommand(env *command.Env) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "readers",
 		Short: "Show which programs run which revision",
-		Long: `Show the readers of a namespace. Each agent, each program that calls Client.Follow and each
-ConfigExport with rollout reports whether it accepted its document. Plain reads and watches
-aren't listed.`,
+		Long: `Show the readers of a namespace. Each agent, each program that calls Client.Follow, each
+ConfigExport with rollout and each ConfigSet with imports reports whether it accepted its
+document. Plain reads and watches aren't listed.`,
 		Example: `  conclave readers list pay --prefix app/
   conclave readers wait pay --prefix app/ --revision 473 --at-least 10`,
 	}, readersListCommand(env), readersWaitCommand(env), readersLeaveCommand(env))
@@ -48,7 +48,10 @@ func readersListCommand(env *command.Env) *cobra.Command {
 		Long: `List the readers that reported in the last 10 minutes. A reader is silent after 75 s without
 a report. A warning says when readers may be missing, such as for 45 s after an election.
 An export is one reader, and up to 20 of its pods follow it. The table is grouped by what the
-readers run, and standard error counts each group. Without a namespace, it covers all.`,
+readers run, and standard error counts each group. Without a namespace, it covers all.
+
+A ConfigSet that imports a channel shows its import's state. For --state, current counts as
+accepted, and trying, behind, overdue and failed count as applying.`,
 		Example: "  conclave readers list pay --prefix app/\n  conclave readers list --state rejected",
 		RunE:    command.RunE(env, runReadersList, &opts, &opts.namespace),
 	}
@@ -68,22 +71,12 @@ func runReadersList(ctx context.Context, env *command.Env, opts *readersListOpti
 	var readers []listedReader
 	incomplete := ""
 	err := readNamespaces(ctx, env, opts.namespace, func(ctx context.Context, c *client.Client, namespace string) error {
-		query := opts.ReadersOptions
-		query.Limit = 1000
-		for {
-			page, err := c.Readers(ctx, namespace, query)
-			if err != nil {
-				return err
-			}
-			for _, reader := range page.Readers {
-				readers = append(readers, listedReader{reader, namespace})
-			}
-			incomplete = cmp.Or(incomplete, page.Incomplete)
-			if page.Next == "" {
-				return nil
-			}
-			query.Cursor = page.Next
+		found, whyIncomplete, err := listReaders(ctx, c, namespace, opts.ReadersOptions)
+		for _, reader := range found {
+			readers = append(readers, listedReader{reader, namespace})
 		}
+		incomplete = cmp.Or(incomplete, whyIncomplete)
+		return err
 	})
 	if err != nil {
 		return err
@@ -101,17 +94,40 @@ func runReadersList(ctx context.Context, env *command.Env, opts *readersListOpti
 	})
 }
 
+// listReaders returns the readers of all pages. incomplete says why some may be missing.
+func listReaders(
+	ctx context.Context, c *client.Client, namespace string, query client.ReadersOptions,
+) (readers []client.Reader, incomplete string, err error) {
+	query.Limit = 1000
+	for {
+		page, err := c.Readers(ctx, namespace, query)
+		if err != nil {
+			return nil, "", err
+		}
+		readers = append(readers, page.Readers...)
+		incomplete = cmp.Or(incomplete, page.Incomplete)
+		if page.Next == "" {
+			return readers, incomplete, nil
+		}
+		query.Cursor = page.Next
+	}
+}
+
 // describeGroup returns the label of a reader's group: the configuration that the reader runs, and its state.
 func describeGroup(r *client.Reader) string {
+	state := string(r.State)
+	if r.State == client.ReaderApplying { // This state hides whether an importer is trying the candidate, or is behind.
+		state = string(stateOf(r))
+	}
 	switch {
 	case r.Channel == "":
-		return "live keys, " + string(r.State)
+		return "live keys, " + state
 	case r.Revision == 0:
-		return fmt.Sprintf("channel %s, %s", r.Channel, r.State)
+		return fmt.Sprintf("channel %s, %s", r.Channel, state)
 	case r.Candidate:
-		return fmt.Sprintf("channel %s, candidate of revision %d, %s", r.Channel, r.Revision, r.State)
+		return fmt.Sprintf("channel %s, candidate of revision %d, %s", r.Channel, r.Revision, state)
 	}
-	return fmt.Sprintf("channel %s, release of revision %d, %s", r.Channel, r.Revision, r.State)
+	return fmt.Sprintf("channel %s, release of revision %d, %s", r.Channel, r.Revision, state)
 }
 
 // groupReaders sorts readers by their describeGroup label, and prints each group's size on standard error.
@@ -151,7 +167,7 @@ func readerRow(r client.Reader) string {
 	if r.Revision != 0 {
 		revision = fmt.Sprint(r.Revision)
 	}
-	state := string(r.State) + parenthesize("", strings.Join(stateDetails(&r), ", "))
+	state := string(stateOf(&r)) + parenthesize("", strings.Join(stateDetails(&r), ", "))
 	channel := cmp.Or(r.Channel, "-")
 	if r.Candidate {
 		channel += " (candidate)"
@@ -180,6 +196,7 @@ func stateDetails(r *client.Reader) (details []string) {
 			details = append(details, detail)
 		}
 	}
+	add(r.Kind == client.KindImporter, "importer")
 	add(r.Reason != "", describeRejection(r.Reason, r.ExitStatus))
 	add(r.FailsOnStable, "fails on stable")
 	add(r.Warning != "", "other layers")

@@ -60,8 +60,9 @@ func rolloutStatusCommand(env *command.Env) *cobra.Command {
 }
 
 func runRolloutStatus(ctx context.Context, env *command.Env, opts *channelTarget) error {
-	return opts.showSummary(ctx, env, func(s client.ChannelSummary) string {
-		return describeStatus(&s.Channel) + labelled("\nreaders fail: ", describeFailures(s.Readers))
+	return opts.showSummary(ctx, env, func(c *client.Client, s client.ChannelSummary) string {
+		failures := labelled("\nreaders fail: ", describeFailures(s.Readers))
+		return describeStatus(&s.Channel) + failures + describeImporters(env, c, s)
 	})
 }
 

@@ -184,3 +184,71 @@ test('an export is listed with its pods', async (t) => {
   await see(admin.locator('.reader'), 'Pods: web-trial-a, web-trial-b');
   await checkAccessible(admin);
 });
+
+/** Creates a channel with layers. Returns a function that sends an importer's verdict on the document that it gets. */
+async function createSource(namespace, steps) {
+  await put(cluster, `${namespace}/prod/kafka.yaml`, 'brokers: kafka-1\n', 'application/yaml');
+  await send(cluster, 'PUT', `/v1/channels/${namespace}/live`, { prefix: 'prod/', layers: ['prod/'], steps, bakeMillis: 600_000, tolerancePercent: 50 });
+  await send(cluster, 'POST', `/v1/rollouts/${namespace}/live`, { action: 'start', now: true });
+  const url = `${cluster.url}/v1/render/${namespace}?channel=live&format=tree&key=kafka.yaml`;
+  const tags = new Map();
+  const stableTag = (await fetch(url)).headers.get('ETag');
+  return async (name, state, facts = '') => {
+    const reply = await fetch(url, { headers: {
+      'Conclave-Reader': `configset:${name}; state=${state}`, 'Conclave-Reader-Facts': `kind=importer${facts}`, 'If-None-Match': tags.get(name) ?? stableTag,
+    } });
+    assert.ok([200, 304].includes(reply.status), await reply.text());
+    tags.set(name, reply.headers.get('ETag'));
+    return tags.get(name) !== stableTag;
+  };
+}
+
+test('a channel groups its importers by how far they have got', async (t) => {
+  const report = await createSource('platform', ['100%']);
+  const admin = await openAs(t, 'admin');
+  await see(admin, 'admin');
+  await go(admin, '#/rollouts/platform/prod/?channel=live');
+  const group = (name) => admin.getByRole('list', { name });
+  const services = ['shop/cart', 'shop/search', 'pay/api', 'pay/ledger', 'mail/sender', 'mail/bounces', 'web/front'];
+  for (const name of services) await report(name, 'accepted');
+  await see(group('Importers on the stable release'), 'configset:web/front');
+  await see(admin, '7 readers');
+  assert.equal(await admin.getByText('To see why').count(), 0);
+
+  await put(cluster, 'platform/prod/kafka.yaml', 'brokers: kafka-2\n', 'application/yaml');
+  await send(cluster, 'POST', '/v1/rollouts/platform/live', { action: 'start' });
+  for (const name of ['shop/cart', 'shop/search', 'pay/api', 'mail/sender', 'web/front']) {
+    await until(`${name} gets the candidate`, () => report(name, 'accepted'));
+    await report(name, 'applying');
+  }
+  await report('pay/ledger', 'applying', '; skip=behind');
+  await report('mail/bounces', 'applying', '; skip=failed');
+  await report('shop/cart', 'accepted');
+  await report('web/front', 'accepted');
+  await report('pay/api', 'rejected; reason=check');
+  await report('mail/sender', 'applying', '; skip=overdue');
+  for (const [heading, name, state] of [
+    ['Importers that have the change', 'shop/cart', 'accepted'], ['Importers that are trying the change', 'shop/search', 'trying'],
+    ['Importers that rejected the change', 'pay/api', 'rejected'], ['Importers that are behind', 'pay/ledger', 'behind'],
+    ['Importers without a verdict in time', 'mail/sender', 'overdue'], ["Importers that can't store the files", 'mail/bounces', 'failed'],
+  ]) await see(group(heading).locator('li', { hasText: `configset:${name}` }).locator('.badge'), state);
+  await see(group('Importers that rejected the change'), 'kubectl -n pay describe configset api');
+  assert.equal(await admin.getByText('To see why').count(), 4);
+  assert.deepEqual(await admin.locator('.reader .badge').allTextContents(), ['rejected', 'failed', 'overdue', 'behind', 'trying', 'accepted', 'accepted']);
+  await checkAccessible(admin);
+
+  await go(admin, '#/readers/platform/prod/');
+  await see(group('Importers that are behind · channel live'), 'configset:pay/ledger');
+  await checkAccessible(admin);
+});
+
+test('the groups count all importers, also beyond the first page', async (t) => {
+  const report = await createSource('shared', ['1', '100%']);
+  for (let i = 0; i < 120; i += 1) await report(`a/s${i}`, 'accepted');
+  await report('z/last', 'applying', '; skip=behind');
+  const admin = await openAs(t, 'admin');
+  await see(admin, 'admin');
+  await go(admin, '#/rollouts/shared/prod/?channel=live');
+  await see(admin.getByRole('list', { name: 'Importers that are behind' }), 'configset:z/last');
+  await see(admin, '120 readers');
+});

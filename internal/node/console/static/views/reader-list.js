@@ -3,6 +3,7 @@ import { listChannels, poll } from '../lib/channels.js';
 import { h, refill } from '../lib/dom.js';
 import { ago, count } from '../lib/format.js';
 import { get } from '../lib/http.js';
+import { IMPORT_STATES, describeCommand } from '../lib/importers.js';
 import { listReleases } from '../lib/releases.js';
 import { rejectionReason } from '../lib/failures.js';
 import { runWithStatus } from '../ui/live.js';
@@ -17,7 +18,7 @@ import { badge, bidiText, button, loading } from '../ui/parts.js';
  * @typedef {{name: string, identity?: string, state: string, reason?: string, exitStatus?: number, revision?: number,
  *   ageMillis: number,
  *   channel?: string, candidate?: boolean, layers?: string[], keys?: string[], pods?: string[], kind?: string,
- *   failsOnStable?: boolean, warning?: string}} Reader
+ *   failsOnStable?: boolean, warning?: string, import?: string}} Reader
  * @typedef {{incomplete?: string, counts: Record<string, number>, matching: number, readers: Reader[]}} Readers
  */
 
@@ -37,8 +38,10 @@ const VERBS = { accepted: 'Running', rejected: 'Rejected' };
 const COLUMNS = ['Reader', 'Reads', 'Identity', 'Revision', 'State'];
 
 /** Returns a badge with a reader's state, and its reason for a rejection. @param {Reader} reader */
-export const readerBadge = ({ state, reason, exitStatus }) =>
-  badge(reason ? `${state}: ${rejectionReason({ reason, exitStatus })}` : state, `${TONES[state] ?? ''} dot`);
+export function readerBadge({ state, reason, exitStatus, import: importState }) {
+  if (importState) return badge(importState, `${IMPORT_STATES[importState]?.tone ?? ''} dot`);
+  return badge(reason ? `${state}: ${rejectionReason({ reason, exitStatus })}` : state, `${TONES[state] ?? ''} dot`);
+}
 
 /**
  * Sorts readers by state, failures first. Within a state, readers of a candidate come first.
@@ -46,10 +49,11 @@ export const readerBadge = ({ state, reason, exitStatus }) =>
  */
 export function sortByUrgency(readers) {
   const states = Object.keys(TONES);
+  const imports = Object.keys(IMPORT_STATES);
   return [...readers].sort((a, b) => {
     const byState = states.indexOf(a.state) - states.indexOf(b.state);
-    if (byState !== 0) return byState;
-    return Number(b.candidate ?? false) - Number(a.candidate ?? false);
+    const byImport = imports.indexOf(a.import ?? '') - imports.indexOf(b.import ?? '');
+    return byState || byImport || Number(b.candidate ?? false) - Number(a.candidate ?? false);
   });
 }
 
@@ -78,6 +82,12 @@ export function readerList(viewScope, selection) {
       (name, value) => (name === 'ageMillis' ? Math.floor(value / 60_000) : value));
     // Drop the response if the user has changed the filter in the meantime.
     if (sentQuery !== JSON.stringify(query) || newState === drawnState) return;
+    // The node doesn't count the importers by their import's state, so the groups must have them all.
+    const mayLackImporters = page.matching > page.readers.length && page.readers.some((r) => r.kind === 'importer');
+    if (mayLackImporters && query.limit < MAX_ROWS) {
+      query.limit = MAX_ROWS;
+      return;
+    }
     const prefixScope = { ...viewScope, path: selection.prefix };
     const [channels, releases] = page.readers.some(({ channel }) => channel)
       ? await Promise.all([listChannels(prefixScope), listReleases(prefixScope)])
@@ -143,9 +153,10 @@ function groupHeading(reader, channels, releases, short) {
   if (!reader.channel) return 'Without a channel: the stored keys, or a named release';
   const channel = channels.find(({ name }) => name === reader.channel);
   const release = releaseOf(reader, channel, releases);
-  const heading = reader.state === 'applying' || !release
+  const verdict = reader.state === 'applying' || !release
     ? 'No verdict on their release yet'
     : `${VERBS[reader.state] ?? 'Last seen with'} ${release}`;
+  const heading = IMPORT_STATES[reader.import ?? '']?.heading ?? verdict;
   return short ? heading : `${heading} · channel ${reader.channel}`;
 }
 
@@ -178,6 +189,7 @@ function releaseOf(reader, channel, releases) {
  */
 function row(reader, short) {
   const { name, identity, state, revision, ageMillis, candidate, layers, keys, pods, kind, failsOnStable } = reader;
+  const command = describeCommand(reader);
   const remarks = [
     kind === 'export' && 'export',
     failsOnStable && 'fails on stable',
@@ -190,7 +202,8 @@ function row(reader, short) {
   return h('li', { class: short ? 'reader short' : 'reader' },
     h('span', {},
       h('span', { class: 'mono' }, name), candidate && h('span', { class: 'small candidate' }, ' candidate'),
-      h('div', { class: 'small muted' }, remarks.filter(Boolean).join(' · '))),
+      h('div', { class: 'small muted' }, remarks.filter(Boolean).join(' · ')),
+      command && h('div', { class: 'small muted' }, 'To see why: ', h('code', {}, command))),
     !short && [reads, identity, revision].map((text) => h('span', { class: 'small muted' }, bidiText(text))),
     readerBadge(reader));
 }

@@ -41,7 +41,7 @@ export function readersOfKey({ namespace, key, caller, signal }) {
     // If the node returned only some of the readers, the counts are lower bounds.
     const countPrefix = page && (page.incomplete || page.matching > page.readers.length) ? 'At least ' : '';
     // Compare only the fields that the card shows, so that not every poll redraws it.
-    const current = countPrefix + JSON.stringify(readers, ['name', 'state', 'reason', 'exitStatus', 'channel']);
+    const current = countPrefix + JSON.stringify(readers, ['name', 'state', 'reason', 'exitStatus', 'channel', 'import']);
     if (current === drawnState) return;
     drawnState = current;
     if (readers.length > 0) await useStyle('rollouts');

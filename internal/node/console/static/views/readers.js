@@ -16,7 +16,7 @@ export function readersView(context) {
   return [
     h('div', { class: 'stack tight' }, h('h2', {}, 'Readers'),
       h('p', { class: 'muted' },
-        "Agents, Go programs and exports with a rollout report what they run. Plain reads and watches aren't listed.")),
+        "Agents, Go programs, importers and exports with a rollout report what they run. Plain reads and watches aren't listed.")),
     ...readable.map((prefix) => h('section', { class: 'card table' },
       readable.length > 1 && h('h3', { class: 'card-head row mono' }, bidiText(prefix)),
       readerList(context, { prefix }))),

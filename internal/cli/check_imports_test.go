@@ -98,7 +98,7 @@ func TestCheckFindsMisspelledSources(t *testing.T) {
 	g.want("channel set platform new --layer kafka/prod/", "", 0, "")
 	for _, c := range []struct{ right, wrong, flags, says string }{
 		{"channel: kafka", "channel: kafak", "", "channel kafak of namespace platform can't be read: it doesn't exist"},
-		{"namespace: platform", "namespace: platfrom", "", "namespace platfrom can't be read: it doesn't exist"},
+		{"namespace: platform", "namespace: plat", "", "namespace plat can't be read: it doesn't exist"},
 		{"[kafka.yaml]", "[kafka.yaml, mode.yaml]", "", `has no file "mode.yaml"`},
 		{"[kafka.yaml]", "[kafak.yaml]", "", `none of the files ["kafak.yaml"]`},
 		{"channel: kafka", "channel: flat", "", "has no layers"},

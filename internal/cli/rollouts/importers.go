@@ -30,7 +30,9 @@ var (
 )
 
 // stateOf returns the state of a reader's import, or else the reader's own state.
-func stateOf(r *client.Reader) client.ImportState { return cmp.Or(r.Import, client.ImportState(r.State)) }
+func stateOf(r *client.Reader) client.ImportState {
+	return cmp.Or(r.Import, client.ImportState(r.State))
+}
 
 // listImporters returns a channel's importers. incomplete says why some may be missing.
 func listImporters(

@@ -8,8 +8,10 @@ import (
 
 // logStartupProblems logs the problems of the data directory that waiting won't solve.
 func (n *node) logStartupProblems() {
-	if n.log.Space() != raft.SpacePlenty {
-		headroom, _ := n.log.Headroom()
+	space := n.log.Space()
+	headroom, _ := n.log.Headroom()
+	// A volume with enough bytes may lack inodes. The log reports that itself.
+	if space != raft.SpacePlenty && headroom < 0 {
 		n.options.Logger.Warn("the volume's free space is below the reserve; enlarge the volume, or writes will fail",
 			"dir", n.options.DataDir, "missing_bytes", -headroom)
 	}

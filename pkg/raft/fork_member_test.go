@@ -22,6 +22,9 @@ func TestForkProofs(t *testing.T) {
 		m.Snapshot.ChainHash = chain
 		return m
 	}
+	noOp := func(index Index) Entry { return Entry{Index: index, Term: 3, Kind: EntryNoOp} }
+	beyondLog := History{State: HistoryForked, Entry: LogPosition{Index: 11}}
+	reply := Message{Kind: KindHeartbeatReply, Term: 2, History: historyAt(HistoryForked, 8, 2)}
 	otherChain := historyAt(HistoryForked, 8, 2)
 	otherChain.Chain++
 	for name, test := range map[string]struct {
@@ -32,13 +35,13 @@ func TestForkProofs(t *testing.T) {
 		"verdict on another chain":      {heartbeat(2, otherChain), ParkNone},
 		"verdict on another term":       {heartbeat(2, historyAt(HistoryForked, 8, 1)), ParkNone},
 		"verdict on no entry":           {heartbeat(2, historyAt(HistoryForked, 0, 0)), ParkNone},
-		"verdict beyond the log":        {heartbeat(2, History{State: HistoryForked, Entry: LogPosition{Index: 11}}), ParkNone},
+		"verdict beyond the log":        {heartbeat(2, beyondLog), ParkNone},
 		"earlier term, not last entry":  {heartbeat(1, historyAt(HistoryForked, 8, 2)), ParkNone},
 		"earlier term, last entry":      {heartbeat(1, historyAt(HistoryForked, 10, 2)), ParkForked},
-		"reply of a forked member":      {Message{Kind: KindHeartbeatReply, Term: 2, History: historyAt(HistoryForked, 8, 2)}, ParkNone},
+		"reply of a forked member":      {reply, ParkNone},
 		"append after a committed term": {appendAfter(3, LogPosition{8, 3}), ParkForked},
-		"append over a committed entry": {appendAfter(3, LogPosition{7, 2}, Entry{Index: 8, Term: 3, Kind: EntryNoOp}), ParkForked},
-		"append over uncommitted entry": {appendAfter(3, LogPosition{8, 2}, Entry{Index: 9, Term: 3, Kind: EntryNoOp}), ParkNone},
+		"append over a committed entry": {appendAfter(3, LogPosition{7, 2}, noOp(8)), ParkForked},
+		"append over uncommitted entry": {appendAfter(3, LogPosition{8, 2}, noOp(9)), ParkNone},
 		"append of a deposed leader":    {appendAfter(1, LogPosition{8, 1}), ParkNone},
 		"snapshot of another term":      {snapshot(8, 3, 0), ParkForked},
 		"snapshot of another chain":     {snapshot(8, 2, chainAt(8)+1), ParkForked},
@@ -78,6 +81,22 @@ func TestUnsavedEntryProvesNoFork(t *testing.T) {
 	wantParked(t, r, ParkNone)
 }
 
+// compactedChain is the ChainReader of a storage that has just compacted its whole log.
+type compactedChain struct{}
+
+func (compactedChain) ChainHash(Index) (uint64, bool) { return 1, false }
+
+func TestUnknownEntryProvesNoFork(t *testing.T) {
+	r := followerWithLog(t, 2, 10, 8)
+	r.config.Chain = compactedChain{}
+	if r.chainDiffers(LogPosition{Index: 8, Term: 2}, chainAt(8)) {
+		t.Error("chainDiffers() = true for a compacted entry, want false")
+	}
+	if r.termDiffers(LogPosition{Index: 11, Term: 2}) {
+		t.Error("termDiffers() = true beyond the log, want false")
+	}
+}
+
 // The member has lost its entries of term 3, so only its watermark shows that it has followed a later leader.
 func TestFaultyMemberWantsVerdictOnItsWatermark(t *testing.T) {
 	r := followerWithLog(t, 1, 5, 5)
@@ -103,6 +122,14 @@ func TestFaultyMemberJudgesByLogBeyondWatermark(t *testing.T) {
 	r.Step(appendFrom(2, 2, 3))
 	if r.upToDate(r.watermark) {
 		t.Error("upToDate(watermark) = true with a log of a later term, want false")
+	}
+}
+
+func TestWatermarkCountsOnlyOnFaultyMember(t *testing.T) {
+	r := newFollower(t)
+	r.watermark = LogPosition{Index: 9, Term: 1}
+	if !r.upToDate(r.logEnd()) {
+		t.Error("upToDate(logEnd()) = false, want true")
 	}
 }
 
@@ -157,6 +184,17 @@ func TestForkEndsCampaign(t *testing.T) {
 	r.Step(heartbeat(1, historyAt(HistoryForked, 10, 2)))
 	if sent := takeMessages(t, r); r.role != Follower || hasKind(sent, KindPreVote) {
 		t.Errorf("the forked %v sent %+v, want a follower that asks for no vote", r.role, sent)
+	}
+}
+
+func TestForkKeepsCurrentLeader(t *testing.T) {
+	r := followerWithLog(t, 2, 10, 8)
+	verdict := heartbeat(1, historyAt(HistoryForked, 10, 2))
+	verdict.From = 3
+	r.Step(verdict)
+	wantParked(t, r, ParkForked)
+	if got, _ := r.Leader(); got != 2 {
+		t.Errorf("Leader() = %v, want member 2", got)
 	}
 }
 

@@ -50,6 +50,24 @@ func TestHistoryCheckIgnoresLateOffer(t *testing.T) {
 	wantCheck(t, r, HistoryShared)
 }
 
+// A late reply from before the member's repair has restarted its check.
+func TestHistoryCheckResendsNoAcknowledgedEntry(t *testing.T) {
+	r := checkingLeader(t)
+	r.Step(forkedReply(r, 0))
+	r.follower(3).match = 5
+	if got := replyTo(t, r, offerFrom3(r, historyAt(HistoryUnchecked, 4, 1), 4)); got.LogIndex != 5 {
+		t.Errorf("reply = %+v, want the entries after 5", got)
+	}
+}
+
+func TestLeaderWithoutChainMakesNoCheck(t *testing.T) {
+	r := leaderWithLog(t, 6)
+	r.Step(offerFrom3(r, History{State: HistoryForked}, 0))
+	if got := r.follower(3).history; got != (historyCheck{}) {
+		t.Errorf("the check of member 3 = %+v, want none", got)
+	}
+}
+
 func TestHistoryCheckIgnoresRejectionOfEarlierTerm(t *testing.T) {
 	r := checkingLeader(t)
 	rejection := heartbeatReply(r, 3)
@@ -163,6 +181,15 @@ func TestForkRepairUsesCommitIndexOfFirstReply(t *testing.T) {
 	r.SnapshotSaved(r.SnapshotMeta(6), 0)
 	if got := replyTo(t, r, forkedReply(r, 1)); got.Kind != KindInstallSnapshot {
 		t.Errorf("reply = %+v, want a snapshot", got)
+	}
+}
+
+func TestForkRepairHonoursMembersMinimum(t *testing.T) {
+	r := checkingLeader(t)
+	r.SnapshotSaved(r.SnapshotMeta(6), 0)
+	r.Step(forkedReply(r, 7))
+	if sent := takeMessages(t, r); len(sent) > 0 {
+		t.Errorf("the leader sent %+v, want no snapshot from before index 7", sent)
 	}
 }
 

@@ -36,8 +36,9 @@ type parkState struct {
 	stateDiffers bool
 	// stuck is set if the state machine can't apply the next entry.
 	stuck bool
-	// majorityHash is the newest hash that a majority is known to agree on. It is stored as HardState.Proof,
-	// because after a restart of all members there may be no new hash until the log has grown.
+	// majorityHash is the newest hash that a majority is known to agree on, and is zero unless stateDiffers is set. It
+	// is stored as HardState.Proof, because after a restart of all members there may be no new hash until the log has
+	// grown.
 	majorityHash StateHash
 	// minSnapshotIndex is the lowest index of a snapshot that can repair this member: the index of the first
 	// majorityHash since the member parked or started.
@@ -149,7 +150,7 @@ func (r *Raft) parkDiverged(majorityHash StateHash) {
 func (r *Raft) resignAfterParking() {
 	r.counts.Parked++
 	switch {
-	case r.role == Leader && r.transfer != nil:
+	case r.transfer != nil:
 		// A transfer is already running, so there is nothing to start. A parked leader steps down when its
 		// transfer ends, even if the transfer fails.
 	case r.role == Leader:
@@ -178,7 +179,7 @@ func (r *Raft) dropVoteRequests() {
 // member's state doesn't differ, if it doesn't know the majority's hash yet, or if a received snapshot already
 // awaits adoption.
 func (r *Raft) minRepairIndex() Index {
-	if !r.park.stateDiffers || r.park.majorityHash.Index == 0 || r.out.adopt != nil {
+	if r.park.majorityHash.Index == 0 || r.out.adopt != nil {
 		return 0
 	}
 	// Adoption needs the log after the snapshot, so a snapshot from before the compacted base is of no use.
@@ -213,13 +214,12 @@ func (r *Raft) scheduleAdoption(meta *SnapshotMeta) {
 }
 
 // adoptDue reports whether the next Write adopts a snapshot. The stored log must hold the snapshot's last entry,
-// and no truncation or other snapshot may be waiting.
+// and no truncation may be waiting. While another snapshot awaits its installation, no entry counts as durable.
 func (r *Raft) adoptDue() bool {
 	if r.out.adopt == nil {
 		return false
 	}
-	logWillChange := r.out.install != nil || r.log.truncateFrom != 0
-	return !logWillChange && r.log.durable >= r.out.adopt.Index
+	return r.log.truncateFrom == 0 && r.log.durable >= r.out.adopt.Index
 }
 
 // rewindToSnapshot resets the applied index to a snapshot that is about to be adopted, so that the entries after
@@ -250,7 +250,7 @@ func (r *Raft) beginRestore(until Index) {
 
 // maybeUnpark ends the quarantine once a repaired member has applied enough of the log.
 func (r *Raft) maybeUnpark(applied Index) {
-	if r.park.reapplyUntil != 0 && applied >= r.park.reapplyUntil {
+	if applied >= r.park.reapplyUntil {
 		r.park.reapplyUntil = 0
 	}
 }
@@ -301,7 +301,7 @@ func (r *Raft) maybeSendRepair(p *progress) {
 // has.
 func (r *Raft) SnapshotWanted() bool {
 	for i := range r.followers {
-		if p := &r.followers[i]; r.role == Leader && r.canRepair(p) && p.minRepairIndex > r.snapshot.Index {
+		if p := &r.followers[i]; r.canRepair(p) && p.minRepairIndex > r.snapshot.Index {
 			return true
 		}
 	}

@@ -175,6 +175,16 @@ func TestSnapshotWanted(t *testing.T) {
 	}
 }
 
+func TestHealthyMemberGetsNoRepair(t *testing.T) {
+	r := leaderWithLog(t, 6)
+	reply := heartbeatReply(r, 3)
+	reply.LogIndex = 4
+	r.Step(reply)
+	if r.SnapshotWanted() {
+		t.Error("SnapshotWanted() = true, want false")
+	}
+}
+
 func TestRepairWaitsForSnapshotInFlight(t *testing.T) {
 	r := leaderWithLog(t, 6)
 	r.SnapshotSaved(r.SnapshotMeta(6), 6)
@@ -201,7 +211,7 @@ func TestMajorityUnparkedCountsParkedLeaderOnce(t *testing.T) {
 	if r.majorityUnparked([]MemberID{1, 2}) {
 		t.Error("majorityUnparked(1, 2) = true with member 1 parked, want false")
 	}
-	if !r.majorityUnparked([]MemberID{1, 2, 3}) {
-		t.Error("majorityUnparked(1, 2, 3) = false with only member 1 parked, want true")
+	if !r.majorityUnparked([]MemberID{1, 2, 4}) {
+		t.Error("majorityUnparked(1, 2, 4) = false with only member 1 parked, want true")
 	}
 }

@@ -75,6 +75,14 @@ func TestTransferWithoutAnySuccessor(t *testing.T) {
 	wantResult(t, r, ReasonNoContact)
 }
 
+func TestTransferOnFollower(t *testing.T) {
+	for _, to := range []MemberID{NoMember, 2} {
+		r := newFollower(t)
+		r.TransferLeadership(transferID, to)
+		wantResult(t, r, ReasonNotLeader)
+	}
+}
+
 func TestTransferRefusesSecondRequest(t *testing.T) {
 	r := leaderOf3(t)
 	r.TransferLeadership(RequestID{Boot: 1, Sequence: 1}, 2)
@@ -101,10 +109,18 @@ func TestTransferPicksSuccessorWithoutAcknowledgedEntries(t *testing.T) {
 	}
 }
 
+// repeatAcknowledgement lets member 2 acknowledge the leader's first entry again.
+func repeatAcknowledgement(r *Raft) {
+	reply := heartbeatReply(r, 2)
+	reply.Kind = KindAppendEntriesReply
+	reply.LogIndex = r.termStart
+	r.Step(reply)
+}
+
 func TestTransferSendsTimeoutNowOnce(t *testing.T) {
 	r := leaderOf3(t)
 	r.TransferLeadership(transferID, 2)
-	acceptMessage(r, &Message{Kind: KindAppendEntries, From: 1, To: 2, Term: 1, Session: r.follower(2).session, LogIndex: 2})
+	repeatAcknowledgement(r)
 	wantTimeoutNow(t, r, 2)
 }
 
@@ -116,7 +132,7 @@ func TestTransferOutlivesItsTarget(t *testing.T) {
 	acceptAll(t, r, 2)
 	r.follower(3).leavingTicks = 1
 	r.Tick()
-	acceptMessage(r, &Message{Kind: KindAppendEntries, From: 1, To: 2, Term: 1, Session: r.follower(2).session, LogIndex: 2})
+	repeatAcknowledgement(r)
 	wantTimeoutNow(t, r)
 }
 

@@ -62,6 +62,10 @@ type ImportStatus struct {
 	// takenTime is when the import first took that candidate.
 	// +optional
 	TakenTime *metav1.Time `json:"takenTime,omitempty"`
+
+	// lastRejection says why the import last rejected a candidate. It stays until the import accepts one.
+	// +optional
+	LastRejection string `json:"lastRejection,omitempty"`
 }
 
 // ImportState says how far an import has got. The own channels are the ConfigChannels that roll out its keys.

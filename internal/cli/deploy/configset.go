@@ -29,6 +29,10 @@ type configSet struct {
 			Optional              bool
 		}
 		SecretData map[string]struct{ Name, Key string }
+		Imports    []struct {
+			Namespace, Channel, Prefix string
+			Keys                       []string
+		}
 	}
 	Status struct {
 		ObservedGeneration int64
@@ -91,6 +95,12 @@ type secret struct {
 func (s *configSet) readDeclaredKeys(ctx context.Context, kube kubectl.Config) (declaredKeys, error) {
 	declared := declaredKeys{generation: s.Metadata.Generation, keys: map[string]string{}}
 	declared.add(exchange.ConfigData{Data: s.Spec.Data, BinaryData: s.Spec.BinaryData})
+	// An imported key's source stands for its value, because the source's changes replace no deploy.
+	for _, spec := range s.Spec.Imports {
+		for _, name := range spec.Keys {
+			declared.keys[spec.Prefix+name] = spec.Namespace + "/" + spec.Channel
+		}
+	}
 	if len(s.Spec.DataFrom)+len(s.Spec.SecretData) == 0 {
 		return declared, nil
 	}

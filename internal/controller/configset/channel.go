@@ -26,6 +26,7 @@ func (o *observed) readDelivery(ctx context.Context, live, cache client.Reader, 
 	status := &channel.Status
 	d := o.readExports(ctx, cache, channel.Name)
 	d.channel = channel
+	d.triesOnlyCandidate = o.triesOnlyCandidate()
 	d.wasDelivered = o.deliveryDigest(channel) == o.set.Status.DeliveredDigest
 	prefixes := configsync.RolledOutPrefixes(channel, o.set)
 	keys := o.declaredUnder(prefixes)

@@ -43,6 +43,8 @@ type delivery struct {
 	// inStable is set if the stable release has the ConfigSet's content. inCandidate is set if the release of
 	// the last rollout has that content, whether or not the rollout still runs.
 	inStable, inCandidate bool
+	// triesOnlyCandidate is set if the stable release lacks nothing but the candidate of an import's source.
+	triesOnlyCandidate bool
 	// blocker is the verdict if the channel starts no rollout until somebody acts, and otherwise the zero value.
 	blocker configsync.ConditionReason
 	// exports lists the ConfigExports that read the keys through the channel. Their spec.templateHash is that of the
@@ -82,6 +84,8 @@ func deliveryCondition(set *v1.ConfigSet, ready configsync.ConditionReason, d de
 	case !rollsOutKeysOf(d.channel, set):
 		return configsync.Reasonf(v1.ReasonChannelMismatch, "ConfigChannel %s doesn't roll out prefix %q of this cluster and store namespace. "+
 			"Name one that does in spec.waitFor.", name, set.Spec.Prefix)
+	case d.triesOnlyCandidate:
+		return d.combineExports() // A team's pipeline neither waits for another team's candidate, nor fails with it.
 	case !d.channelSawKeys:
 		return configsync.Reasonf(v1.ReasonDelivering, "ConfigChannel %s hasn't seen the keys yet. If that lasts, read its condition Ready.",
 			name)

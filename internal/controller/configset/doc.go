@@ -1,12 +1,15 @@
 // Package configset keeps a prefix of a store equal to a ConfigSet.
 //
 // A reconcile observes the store, decides without I/O, and applies at most one conditional
-// transaction. A ConfigSet writes only after its status records that it owns the
+// transaction for the declared keys. A ConfigSet writes only after its status records that it owns the
 // prefix. It never touches a key outside the prefix, and never writes after a
 // failed read.
 //
 // configmaps.go reads the ConfigMaps of spec.dataFrom, and secrets.go the Secrets of
 // spec.secretData. While one is unusable, no key changes.
+//
+// imports.go copies the files of spec.imports from other channels, in further transactions. import_decide.go has the
+// rules, and the other import_*.go files observe the source and the own channels, and send the reports.
 //
 // schemas.go compares spec.schemas with the store, and write.go orders the writes of keys and schemas.
 // retries.go hurries the retries after a denial, and slows the retries that cost revisions.

@@ -27,7 +27,7 @@ func (o *observed) outage(next decision, d delivery) configsync.ConditionReason 
 	if d.err != nil {
 		failure = configsync.Explain(d.err)
 	}
-	mayHaveNewKeys := o.sentWrite || o.set.DeletionTimestamp != nil
+	mayHaveNewKeys := o.sentWrite || o.wroteImport || o.set.DeletionTimestamp != nil
 	if failure.Reason != v1.ReasonStoreUnavailable || mayHaveNewKeys {
 		return configsync.ConditionReason{}
 	}

@@ -3,6 +3,7 @@ package configset
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -69,41 +70,61 @@ func readSecret(
 	return secret, configsync.ConditionReason{}
 }
 
-// checkSensitive sets o.dataFailure unless the store treats each key of spec.secretData as sensitive. The store
-// names the sensitive prefixes in a response header, even for a missing key. If that header would grow long, as
-// it may for a listing, it marks all keys as sensitive instead. So each key is read separately.
+// checkSensitive sets o.dataFailure unless the store treats each key of spec.secretData as sensitive.
 func (o *observed) checkSensitive(ctx context.Context, s *configsync.Store) error {
 	if o.set.DeletionTimestamp != nil || o.dataFailure.Reason != "" {
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.set.Spec.SecretData)) {
-		var sensitive store.Sensitive
 		key := o.set.Spec.Prefix + name
-		_, err := s.Get(store.WithSensitive(ctx, &sensitive), s.Namespace, key, store.ReadOptions{})
-		if err != nil && !errors.Is(err, store.CodeNotFound) {
+		isSensitive, err := isSensitiveKey(ctx, s, key)
+		if err != nil {
 			return err
 		}
-		if !sensitive.Covers(s.Namespace, key) {
+		if !isSensitive {
 			o.dataFailure = configsync.Reasonf(v1.ReasonKeyNotSensitive,
-				"Key %q is under no sensitive prefix, so no key changes. "+
-					"At feature level 5, an admin can mark it with: conclave access sensitive add %s -- '%s'",
-				key, s.Namespace, strings.ReplaceAll(key, "'", `'\''`))
+				"Key %q is under no sensitive prefix, so no key changes. %s", key, markSensitiveAdvice(s, key))
 			return nil
 		}
 	}
 	return nil
 }
 
+// isSensitiveKey reports whether the store treats a key as sensitive. The store names the sensitive prefixes in a
+// response header, even for a missing key. If that header would grow long, as it may for a listing, it marks all
+// keys as sensitive instead. So each key is read separately.
+func isSensitiveKey(ctx context.Context, s *configsync.Store, key string) (bool, error) {
+	var sensitive store.Sensitive
+	_, err := s.Get(store.WithSensitive(ctx, &sensitive), s.Namespace, key, store.ReadOptions{})
+	if err != nil && !errors.Is(err, store.CodeNotFound) {
+		return false, err
+	}
+	return sensitive.Covers(s.Namespace, key), nil
+}
+
+func markSensitiveAdvice(s *configsync.Store, key string) string {
+	return fmt.Sprintf("At feature level 5, an admin can mark it with: conclave access sensitive add %s -- '%s'",
+		s.Namespace, strings.ReplaceAll(key, "'", `'\''`))
+}
+
 // explainTxnError converts an error of the transaction into a Ready reason. It hides a schema's message about a
-// Secret's key, which may quote the value.
+// Secret's key or a sensitive imported key, which may quote the value.
 func (o *observed) explainTxnError(err error) configsync.ConditionReason {
 	failure := configsync.Explain(err)
 	if failure.Reason != v1.ReasonSchemaViolation {
 		return failure
 	}
+	namesKey := func(key string) bool {
+		return strings.Contains(failure.Message, strconv.Quote(key)) || strings.Contains(failure.Message, key)
+	}
+	for _, key := range importedKeys(o.set, o.set.Spec.Imports...) {
+		if namesKey(key) && o.sensitive.Covers(storeNamespace(o.set), key) {
+			return configsync.Reasonf(v1.ReasonSchemaViolation, "The sensitive value of the imported key %q fails its schema.", key)
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(o.set.Spec.SecretData)) {
 		key := o.set.Spec.Prefix + name
-		if strings.Contains(failure.Message, strconv.Quote(key)) || strings.Contains(failure.Message, key) {
+		if namesKey(key) {
 			return configsync.Reasonf(v1.ReasonSchemaViolation,
 				"The value of key %q, from Secret %s, fails its schema. Correct the Secret.",
 				key, o.set.Spec.SecretData[name].Name)

@@ -1,6 +1,7 @@
 package configsync
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -64,7 +65,7 @@ func (r *idleRunner) end(key any) {
 // idleUntilChange checks an idle resource periodically. It enqueues the resource when a check finds a change or
 // fails, or when the idle time is over.
 func (d *Driver) idleUntilChange(ctx context.Context, key client.ObjectKey) {
-	storeInterval := d.storeCheckInterval(key)
+	storeInterval := cmp.Or(d.idleCheck.Every, d.StoreCheckInterval(key))
 	end := time.Now().Add(wait.Jitter(idlePeriods*d.Period, 1))
 	storeChecked := time.Now()
 	// Each turn checks the Kubernetes objects, at least once a Period. Unchanged, which asks the store, runs
@@ -89,12 +90,9 @@ func (d *Driver) idleUntilChange(ctx context.Context, key client.ObjectKey) {
 	}
 }
 
-// storeCheckInterval returns the time between two calls of IdleCheck.Unchanged.
-func (d *Driver) storeCheckInterval(key client.ObjectKey) time.Duration {
-	switch {
-	case d.idleCheck.Every > 0:
-		return d.idleCheck.Every
-	case d.watches.covers(key):
+// StoreCheckInterval returns the default of a resource's IdleCheck.Every.
+func (d *Driver) StoreCheckInterval(key client.ObjectKey) time.Duration {
+	if d.watches.covers(key) {
 		return watchedStorePeriods * d.Period
 	}
 	return d.Period

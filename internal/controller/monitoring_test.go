@@ -19,6 +19,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel"
 	"github.com/conclave-dev/conclave/internal/controller/configexport"
+	"github.com/conclave-dev/conclave/internal/controller/configset"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	"github.com/conclave-dev/conclave/test/harness/promql"
 	"github.com/conclave-dev/conclave/test/tier"
@@ -66,7 +67,8 @@ func TestDashboardAndAlertsQueryWhatTheOperatorExports(t *testing.T) {
 	for _, reason := range []string{v1.ReasonProgressing, v1.ReasonCandidateBlocked} {
 		configexport.RolloutMetric.WithLabelValues(namespace, "web", reason).Set(1)
 	}
-	registry.MustRegister(configexport.RolloutMetric)
+	configset.ImportBehindMetric.WithLabelValues(namespace, "app", "platform/kafka").Set(0)
+	registry.MustRegister(configexport.RolloutMetric, configset.ImportBehindMetric)
 	registry.MustRegister(conditionCollector{clusterLister{clusters: clusters}},
 		configsync.SyncedMetric, configchannel.StatusMetric)
 	ofClusters, err := registry.Gather()

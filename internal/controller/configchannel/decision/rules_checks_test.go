@@ -224,3 +224,10 @@ func TestRulesOfWhatAQueryAsks(t *testing.T) {
 		}
 	}
 }
+
+func TestChecksIgnoreTheNamesOfImporters(t *testing.T) {
+	o := given{checks("errors"), bRuns, baking("configset:shop/cart")}.observed()
+	if query := decision.Decide(o).Query; query == nil || len(query.Readers) > 0 {
+		t.Errorf("Decide(an importer has the candidate).Query = %+v, want a round without readers", query)
+	}
+}

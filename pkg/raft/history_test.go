@@ -50,10 +50,8 @@ func TestHistoryCheckIgnoresLateOffer(t *testing.T) {
 	wantCheck(t, r, HistoryShared)
 }
 
-// A late reply from before the member's repair has restarted its check.
 func TestHistoryCheckResendsNoAcknowledgedEntry(t *testing.T) {
 	r := checkingLeader(t)
-	r.Step(forkedReply(r, 0))
 	r.follower(3).match = 5
 	if got := replyTo(t, r, offerFrom3(r, historyAt(HistoryUnchecked, 4, 1), 4)); got.LogIndex != 5 {
 		t.Errorf("reply = %+v, want the entries after 5", got)
@@ -181,6 +179,22 @@ func TestForkRepairUsesCommitIndexOfFirstReply(t *testing.T) {
 	r.SnapshotSaved(r.SnapshotMeta(6), 0)
 	if got := replyTo(t, r, forkedReply(r, 1)); got.Kind != KindInstallSnapshot {
 		t.Errorf("reply = %+v, want a snapshot", got)
+	}
+}
+
+// Member 3 has acknowledged entry 7, and then accepts a late verdict. Its repair takes it back to entry 6.
+func TestForkRepairVoidsAcknowledgements(t *testing.T) {
+	r := checkingLeader(t)
+	proposeCommand(r)
+	write := takeReady(t, r, true).Write
+	acknowledgement := heartbeatReply(r, 3)
+	acknowledgement.Kind = KindAppendEntriesReply
+	acknowledgement.LogIndex = 7
+	r.Step(acknowledgement)
+	r.Step(forkedReply(r, 0))
+	r.Saved(write.ID)
+	if got := r.Status().Committed; got != 6 {
+		t.Errorf("commit index = %d, want 6", got)
 	}
 }
 

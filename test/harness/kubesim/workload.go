@@ -133,7 +133,11 @@ func (w *Writes) stepStatefulSet(s *appsv1.StatefulSet, objects Objects) {
 		w.Update = append(w.Update, s)
 	}
 	w.recordRevision(s, ownedBy(s, objects.Revisions), pods)
-	w.changeOnePod(s, pods)
+	if s.Spec.PodManagementPolicy == appsv1.ParallelPodManagement {
+		w.changePodsInParallel(s, pods)
+	} else {
+		w.changeOnePod(s, pods)
+	}
 }
 
 // recordRevision makes a StatefulSet's template its newest revision, and deletes the unused ones beyond its limit.
@@ -167,17 +171,48 @@ func (w *Writes) recordRevision(s *appsv1.StatefulSet, history []*appsv1.Control
 	}
 }
 
+// findOrCreatePod returns the index of a StatefulSet's pod. If that pod is missing, it creates the pod, and returns -1.
+func (w *Writes) findOrCreatePod(s *appsv1.StatefulSet, pods []*corev1.Pod, ordinal int32) int {
+	name := fmt.Sprint(s.Name, "-", ordinal)
+	i := slices.IndexFunc(pods, func(pod *corev1.Pod) bool { return pod.Name == name })
+	if i < 0 {
+		pod := NewPod(s, &s.Spec.Template)
+		pod.Name = name
+		metav1.SetMetaDataLabel(&pod.ObjectMeta, appsv1.ControllerRevisionHashLabelKey, s.Status.UpdateRevision)
+		w.Create = append(w.Create, pod)
+	}
+	return i
+}
+
+// changePodsInParallel follows the policy Parallel, as Kubernetes does without the feature MaxUnavailableStatefulSet.
+// Scaling waits for nothing. An update begins at the highest ordinal, and waits only for the pods that it has replaced.
+func (w *Writes) changePodsInParallel(s *appsv1.StatefulSet, pods []*corev1.Pod) {
+	isWaiting := false
+	for ordinal := *s.Spec.Replicas - 1; ordinal >= 0; ordinal-- {
+		i := w.findOrCreatePod(s, pods, ordinal)
+		if i < 0 {
+			isWaiting = true
+			continue
+		}
+		pod := pods[i]
+		isOutdated := revisionOf(pod) != s.Status.UpdateRevision
+		if isOutdated && !isWaiting && !isInactive(pod) {
+			w.Delete = append(w.Delete, pod)
+		}
+		isWaiting = isWaiting || isOutdated || isInactive(pod) || !IsReady(pod)
+		pods = slices.Delete(pods, i, i+1)
+	}
+	for _, surplus := range slices.DeleteFunc(pods, isInactive) {
+		w.Delete = append(w.Delete, surplus)
+	}
+}
+
 // changeOnePod follows the policy OrderedReady, under which an unready or terminating pod stops everything else.
 func (w *Writes) changeOnePod(s *appsv1.StatefulSet, pods []*corev1.Pod) {
 	var outdated *corev1.Pod
 	for ordinal := range *s.Spec.Replicas {
-		name := fmt.Sprint(s.Name, "-", ordinal)
-		i := slices.IndexFunc(pods, func(pod *corev1.Pod) bool { return pod.Name == name })
+		i := w.findOrCreatePod(s, pods, ordinal)
 		if i < 0 {
-			pod := NewPod(s, &s.Spec.Template)
-			pod.Name = name
-			metav1.SetMetaDataLabel(&pod.ObjectMeta, appsv1.ControllerRevisionHashLabelKey, s.Status.UpdateRevision)
-			w.Create = append(w.Create, pod)
 			return
 		}
 		if isInactive(pods[i]) || !IsReady(pods[i]) {

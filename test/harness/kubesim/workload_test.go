@@ -72,6 +72,22 @@ func (n *namespace) run(seconds int) string {
 	return strings.Join(slices.Compact(states), " ")
 }
 
+func TestStepWorkloadOfBrokenStatefulSet(t *testing.T) {
+	for policy, want := range map[appsv1.PodManagementPolicyType]string{
+		appsv1.OrderedReadyPodManagement: "x!",
+		appsv1.ParallelPodManagement:     "x-x! x!a! x-a aa! aa",
+	} {
+		set := &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: new(int32(2)), PodManagementPolicy: policy}}
+		set.Spec.Template.Spec.Containers = []corev1.Container{{Image: "x"}}
+		n := namespace{workload: set}
+		n.run(30)
+		set.Spec.Template.Spec.Containers[0].Image = "a"
+		if got := n.run(60); got != want {
+			t.Errorf("%s: after the fix, the pods are %q, want %q", policy, got, want)
+		}
+	}
+}
+
 func TestStepWorkloadReplacesPods(t *testing.T) {
 	for _, test := range []struct{ kind, image, want, wantReason string }{
 		{"RollingUpdate", "b", "aab! a-abb! abb! a-bb bb", reasonAvailable},

@@ -142,12 +142,15 @@ type ExportRolloutStatus struct {
 	// +listType=atomic
 	Habits []ExportHabit `json:"habits,omitempty"`
 
-	// pods has the history of up to 256 pods that run the candidate. In an update, it also has an entry for each
-	// workload before the update: its name is the hash of the pod template, and its startTime is the start of the
-	// longest-running pod's containers.
+	// pods has the history of up to 256 pods that run the candidate.
 	// +optional
 	// +listType=atomic
 	Pods []ExportPod `json:"pods,omitempty"`
+
+	// origins describes each workload as it was when the update began.
+	// +optional
+	// +listType=atomic
+	Origins []ExportOrigin `json:"origins,omitempty"`
 
 	// shortages lists the Deployments whose trials find no node, quota or volume.
 	// +optional
@@ -305,6 +308,23 @@ type ExportPod struct {
 	// workingTime is when the pod's current healthy period began.
 	// +optional
 	WorkingTime *metav1.Time `json:"workingTime,omitempty"`
+}
+
+// ExportOrigin describes a workload before its update to a candidate.
+type ExportOrigin struct {
+	// workload is the workload's kind and name.
+	Workload string `json:"workload"`
+
+	// template is a hash of its pod template.
+	Template string `json:"template"`
+
+	// startTime is when the containers of its longest-running pod started.
+	// +optional
+	StartTime *metav1.Time `json:"startTime,omitempty"`
+
+	// hadLapse is set if a pod had turned unready within the last bake time.
+	// +optional
+	HadLapse bool `json:"hadLapse,omitempty"`
 }
 
 // ExportShortage records that a trial lacks a node, quota or a volume.

@@ -1,47 +1,27 @@
 package configexport
 
-import (
-	"cmp"
-	"context"
-	"time"
+import "context"
 
-	appsv1 "k8s.io/api/apps/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-
-	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
-)
-
-// defaultTimeout is how long a pod may take to get ready while the channel's timeout is unknown.
-const defaultTimeout = 5 * time.Minute
+// mayHaveStuckPod reports whether an export with spec.rollout has a StatefulSet that lacks an available pod.
+func (o *observed) mayHaveStuckPod() bool {
+	for name, w := range o.workloads {
+		if name.Kind == "StatefulSet" && w.hasMissingOrOutdatedPods() {
+			return o.export.Spec.Rollout != nil
+		}
+	}
+	return false
+}
 
 // deleteAbandonedPods lets a rollback or a fix reach the StatefulSets of an export with spec.copyOf, even while the
 // store is down. A StatefulSet waits forever for a broken pod, and the copy may be why that pod broke: the copy lacked
 // a new key, or was never made.
 func (r *reconciler) deleteAbandonedPods(ctx context.Context, o *observed) error {
-	spec := &o.export.Spec
-	isActive := spec.Rollout != nil && o.mayRestart && o.isAdmitted() && !o.isPaused()
-	if spec.CopyOf == "" || !isActive {
+	if o.export.Spec.CopyOf == "" || !o.isAdmitted() || !o.mayHaveStuckPod() {
 		return nil
 	}
-	for _, name := range spec.Restart {
-		if name.Kind != "StatefulSet" {
-			continue
-		}
-		w, wasRead := o.workloads[name]
-		if !wasRead {
-			w = readWorkload(ctx, r.driver.Live, o.export.Namespace, name)
-		}
-		if !w.canRestart() || !w.hasMissingOrOutdatedPods() {
-			continue
-		}
-		_, pods, err := r.listPods(ctx, o.export.Namespace, name, w)
-		if err != nil && !apierrors.IsForbidden(err) { // A role that is only for restarts may not list pods.
-			return err
-		}
-		set, _ := w.object.(*appsv1.StatefulSet)
-		timeout := cmp.Or(o.rollout.reply.Channel.Timeout, defaultTimeout)
-		abandoned := trial.AbandonedPods(set, pods, o.recordedRollout().FailsOnStable, o.now, timeout)
-		if err := r.deleteStuck(ctx, o, pods, abandoned); err != nil {
+	for _, name := range o.existingWorkloads() {
+		listed := o.pods[name]
+		if err := r.deleteStuck(ctx, o, listed.pods, listed.workload.AbandonedPods(o.now)); err != nil {
 			return err
 		}
 	}

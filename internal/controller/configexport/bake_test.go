@@ -82,6 +82,23 @@ func TestUndoInOpenBakeFails(t *testing.T) {
 	f.expectDelivery(v1.DeliveryComplete, "")
 }
 
+func TestRenameInOpenBakeIsNoUndo(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := newDeployRun(t)
+		r.do("chart", copyPerTemplate, "kubectl", "Deployment")
+		r.do("deploy", "settings", "good-0", "v0", "v0")
+		r.do("expect-delivery")
+		r.do("deploy", "settings", "good-1", "v1", "v1")
+		r.do("wait", 4*tick)
+		r.do("deploy", "options", "good-1", "v1", "v1")
+		r.do("expect-delivery")
+		record := r.objects["ConfigExport/settings-a-live"].(*v1.ConfigExport).Status.Delivery
+		if record.State == v1.DeliveryFailed {
+			t.Errorf("the delivery of the old name has failed: %s", record.Message)
+		}
+	})
+}
+
 // kubectl apply leaves an export behind when a deploy removes the ConfigMap from its workload.
 func TestAbandonedBakeHoldsNoDeploy(t *testing.T) {
 	f := newTemplateFixture(t)

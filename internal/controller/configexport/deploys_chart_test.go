@@ -108,10 +108,13 @@ func (r *deployRun) renderWorkload(index int) client.Object {
 	two := func() *int32 { return new(int32(2)) }
 	if r.workloads[index].Kind == "StatefulSet" {
 		spec := appsv1.StatefulSetSpec{Replicas: two(), RevisionHistoryLimit: two(), Selector: selector, Template: template}
+		if r.variants[index] == parallelKind {
+			spec.PodManagementPolicy = appsv1.ParallelPodManagement
+		}
 		return &appsv1.StatefulSet{ObjectMeta: metadata, Spec: spec}
 	}
 	spec := appsv1.DeploymentSpec{Replicas: two(), RevisionHistoryLimit: two(), Selector: selector, Template: template}
-	if r.recreates[index] {
+	if r.variants[index] == recreateKind {
 		spec.Strategy.Type = appsv1.RecreateDeploymentStrategyType
 	}
 	return &appsv1.Deployment{ObjectMeta: metadata, Spec: spec}

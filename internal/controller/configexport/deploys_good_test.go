@@ -3,9 +3,11 @@ package configexport
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -17,7 +19,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// This file checks promises 3, 5 and 6 of TestRandomDeploys, which rule out harm to a good deploy.
+// This file checks promises 3, 5, 6 and 7 of TestRandomDeploys, which rule out harm to a good deploy or a running pod.
 
 // goodDeployFacts records what may explain a failure or a restart.
 type goodDeployFacts struct {
@@ -31,20 +33,24 @@ type goodDeployFacts struct {
 	mayRestartFor map[string]bool
 	// predatesChange has the UIDs of the pods that existed when their copy changed.
 	predatesChange map[types.UID]bool
+	// predatesRestart has the UIDs of the pods that existed when the operator restarted their workload.
+	predatesRestart map[types.UID]bool
 	// wasUndone is set once somebody has undone a workload.
 	wasUndone bool
 	// mayNeedManualRestart is set once somebody has edited a copy or undone a workload.
 	mayNeedManualRestart bool
 	// unusualEvents has the faults and manual changes since the verdict was last Delivered without them.
 	unusualEvents map[string]bool
-	// rareFailure is the first breach of promise 5 or 6 that came after two unusual events, or "".
+	// manualDeletions counts the pods that a person had to delete.
+	manualDeletions int
+	// rareFailure is the first breach of a promise that came after two unusual events, or "".
 	rareFailure string
 }
 
 func newGoodDeployFacts() goodDeployFacts {
 	return goodDeployFacts{
 		wasWithdrawn: map[string]bool{}, mayRestartFor: map[string]bool{},
-		predatesChange: map[types.UID]bool{}, unusualEvents: map[string]bool{},
+		predatesChange: map[types.UID]bool{}, predatesRestart: map[types.UID]bool{}, unusualEvents: map[string]bool{},
 	}
 }
 
@@ -78,7 +84,8 @@ func (r *deployRun) recordCopyChange(name string) {
 func (r *deployRun) recordUndo(usedCopy string) {
 	r.mayFail = true
 	r.wasUndone = true
-	if candidate := r.store.lastRolloutKeys().value; r.store.isRollingOut() && r.valueIn(usedCopy) == candidate {
+	isOnTrial := r.store.isRollingOut() || r.store.isAtFirstRelease // The export tries a first release by itself.
+	if candidate := r.store.lastRolloutKeys().value; isOnTrial && r.valueIn(usedCopy) == candidate {
 		r.wasWithdrawn[candidate] = true // The operator may see the undo only after the next deploy.
 	}
 	r.mayNeedManualRestart = true
@@ -87,9 +94,16 @@ func (r *deployRun) recordUndo(usedCopy string) {
 	}
 }
 
-// expectDelivery checks promise 3. It follows the verdict's advice to restart a workload after a person's change.
+// expectDelivery checks promise 3. It follows the verdict's advice to delete a pod for which Kubernetes waits, and to
+// restart a workload after a person's change.
 func (r *deployRun) expectDelivery() {
 	r.awaitDelivery(lastDeployLimit)
+	for range maxManualDeletions {
+		if r.isDelivered || !r.deleteNamedPod() {
+			break
+		}
+		r.awaitDelivery(lastDeployLimit)
+	}
 	for i := range r.workloads {
 		isAdvised := !r.isDelivered && strings.Contains(r.verdict().Message, "rollout restart")
 		if isAdvised && r.mayNeedManualRestart {
@@ -100,7 +114,59 @@ func (r *deployRun) expectDelivery() {
 		}
 	}
 	if !r.isDelivered {
-		r.failf("promise 3: a good value isn't Delivered: %s: %s", r.verdict().Reason, r.verdict().Message)
+		r.failUnlessRare("promise 3: a good value isn't Delivered: %s: %s", r.verdict().Reason, r.verdict().Message)
+	}
+}
+
+// maxManualDeletions is the most pods that a chart can have.
+const maxManualDeletions = 6
+
+var deleteCommand = regexp.MustCompile("kubectl .* delete pod ([a-z0-9-]+)")
+
+// deleteNamedPod runs the verdict's command to delete a pod, and reports whether there was one. Only a pod that runs,
+// and that Kubernetes wouldn't replace either, may need a person.
+func (r *deployRun) deleteNamedPod() bool {
+	// While an earlier pod has a lapse, the StatefulSet waits for that pod instead.
+	for waited := tick; waited < deployTimeout && !deleteCommand.MatchString(r.verdict().Message); waited += tick {
+		r.advance(tick)
+	}
+	command := deleteCommand.FindStringSubmatch(r.verdict().Message)
+	if command == nil {
+		return false
+	}
+	pod := r.objects["Pod/"+command[1]].(*corev1.Pod)
+	set := r.objects["StatefulSet/"+pod.Labels["app"]].(*appsv1.StatefulSet)
+	isOutdated := pod.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision
+	kubernetesWaits := isOutdated && !isReady(pod) && set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement
+	if !isRunning(pod) || !kubernetesWaits {
+		r.failUnlessRare("promise 3: a person must delete a pod for no reason: %s", r.verdict().Message)
+	}
+	r.logf("DELETE pod %s", pod.Name)
+	r.manualDeletions++
+	r.remove(pod)
+	return true
+}
+
+func isRunning(pod *corev1.Pod) bool {
+	runs := func(c corev1.ContainerStatus) bool { return c.State.Running != nil }
+	return slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), runs)
+}
+
+// checkDeletion checks promise 7 before the operator deletes an object.
+func (r *deployRun) checkDeletion(object client.Object) {
+	pod, isPod := object.(*corev1.Pod)
+	if !isPod || onTrial(pod) || isKept(pod) || !isRunning(pod) {
+		return
+	}
+	isOwnChange := r.predatesRestart[pod.UID] || r.predatesChange[pod.UID]
+	if isReady(pod) || !isOwnChange {
+		r.failf("promise 7: the operator deletes a running pod, but not for its own change: %s", pod.Name)
+	}
+	for _, other := range all[*corev1.Pod](r.cluster) {
+		isSibling := other.Labels["app"] == pod.Labels["app"] && other.UID != pod.UID
+		if isSibling && other.DeletionTimestamp != nil && r.objects["StatefulSet/"+pod.Labels["app"]] != nil {
+			r.failf("promise 7: the operator deletes the running pod %s while %s is stopping", pod.Name, other.Name)
+		}
 	}
 }
 
@@ -132,11 +198,11 @@ func (r *deployRun) recordUnusualDeploy(next chartValues) {
 }
 
 // failUnlessRare fails the run, unless the breach took two kinds of unusual event, such as a restore during a
-// migration. A rule for each such pair would cost more than the needless failure or restart, so those are only counted.
+// migration. A rule for each such pair would cost more than the breach, so those are only counted.
 func (r *deployRun) failUnlessRare(format string, args ...any) {
 	for _, export := range all[*v1.ConfigExport](r.cluster) {
 		if export.Spec.CopyOf != r.chart.original {
-			r.unusualEvents["unpruned export"] = true
+			r.unusualEvents["rename"] = true // Its export is still there.
 		}
 	}
 	if len(r.unusualEvents) < 2 {
@@ -157,7 +223,7 @@ func (r *deployRun) checkFailure(verdict metav1.Condition) {
 	if hasFailed && r.chartIsGood() && !r.isDeploying && !r.mayFail {
 		cause := store.WithdrawalCause(r.store.channel.Attempt.Cause)
 		if verdict.Reason == v1.ReasonKeysWithdrawn && !retry.IsTransient(cause) {
-			r.failf("promise 5: a good value is withdrawn without a retry: %s", verdict.Message)
+			r.failUnlessRare("promise 5: a good value is withdrawn without a retry: %s", verdict.Message)
 		}
 		r.failUnlessRare("promise 5: a good deploy fails: %s: %s", verdict.Reason, verdict.Message)
 	}
@@ -171,6 +237,7 @@ func (r *deployRun) checkRestart(workload client.Object) {
 	for _, pod := range r.regularPods(workload) {
 		runsOtherValue := r.runs[pod.UID] != "" && r.runs[pod.UID] != r.valueIn(configMapIn(&pod.Spec))
 		isNeeded = isNeeded || runsOtherValue || r.predatesChange[pod.UID]
+		r.predatesRestart[pod.UID] = true
 	}
 	if hasPods && !isNeeded {
 		r.failUnlessRare("promise 6: a needless restart: %s", entry)

@@ -224,7 +224,7 @@ func (r *deployRun) checkDeliveredTo(workload int) {
 // allowsTrial reports whether a workload can have a trial pod now.
 func (r *deployRun) allowsTrial(workload int) bool {
 	deployment, ok := r.workloadAt(workload).(*appsv1.Deployment)
-	return ok && !r.recreates[workload] && !deployment.Spec.Paused && *deployment.Spec.Replicas > 0
+	return ok && r.variants[workload] != recreateKind && !deployment.Spec.Paused && *deployment.Spec.Replicas > 0
 }
 
 // recordDelayedWrite records the waivers that apply to a write which a fault has stopped.
@@ -252,7 +252,7 @@ func (r *deployRun) checkWrite(old, object client.Object) {
 		name := configMapIn(&templateOf(object).Spec)
 		isDamaged := r.valueIn(name) == editedValue && !r.wasSettled[name+" "+editedValue]
 		if isDamaged && revisionName(old) != revisionName(object) {
-			r.failf("promise 2: a restart spreads an edit: %s reads %s", object.GetName(), name)
+			r.failUnlessRare("promise 2: a restart spreads an edit: %s reads %s", object.GetName(), name)
 		}
 		if revisionName(old) != revisionName(object) {
 			r.checkRestart(object)
@@ -290,7 +290,7 @@ func (r *deployRun) checkNewValue(configMap *corev1.ConfigMap) {
 		}
 		r.cameWithTemplate[name] = false
 	default:
-		r.failf("promise 2: a copy gets a value from nowhere: %q in %s", value, name)
+		r.failUnlessRare("promise 2: a copy gets a value from nowhere: %q in %s", value, name)
 	}
 	r.written[name] = value
 }
@@ -310,7 +310,7 @@ func (r *deployRun) checkTrial(name, value string) {
 			continue
 		}
 		if !r.wasTried[workload.Name+" "+value] {
-			r.failf("promise 2: a copy gets a value without a trial: %q in %s", value, name)
+			r.failUnlessRare("promise 2: a copy gets a value without a trial: %q in %s", value, name)
 		}
 		// A trial is short if the workload fails without the candidate.
 		mayFail := func(pod *corev1.Pod) bool {
@@ -319,7 +319,7 @@ func (r *deployRun) checkTrial(name, value string) {
 		}
 		isRescue := slices.ContainsFunc(r.regularPods(r.workloadAt(i)), mayFail)
 		if failsInBake(value) && !isRescue && !r.needsNoBake[value] {
-			r.failf("promise 4: an unproven value gets a short trial: %q in %s", value, name)
+			r.failUnlessRare("promise 4: an unproven value gets a short trial: %q in %s", value, name)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package configexport
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -34,6 +35,9 @@ func (r *deployRun) runSeed(seed int) {
 	}
 	if r.chance(50) {
 		chart = append(chart, pickOne(r, "Deployment", "StatefulSet"))
+	}
+	if i := slices.Index(chart, "StatefulSet"); i >= 0 && seed%3 == 0 {
+		chart[i] = parallelKind
 	}
 	r.do("chart", chart...)
 	for _, trait := range []string{exitsByDesign, stopsSlowly} {

@@ -24,6 +24,8 @@ const (
 	withoutKeys     = "without-keys"
 	// recreateKind is a Deployment with the strategy Recreate.
 	recreateKind = "Recreate"
+	// parallelKind is a StatefulSet with the podManagementPolicy Parallel.
+	parallelKind = "Parallel"
 )
 
 // defineChart sets how the chart is protected, its deploy tool, and the kinds of its one or two workloads.
@@ -31,9 +33,12 @@ func (r *deployRun) defineChart(copies, tool string, kinds []string) {
 	r.hasCopyPerTemplate = copies == copyPerTemplate
 	r.usesHelm = tool == helmTool
 	for i, kind := range kinds {
-		if kind == recreateKind {
+		r.variants[i] = kind
+		switch kind {
+		case recreateKind:
 			kind = "Deployment"
-			r.recreates[i] = true
+		case parallelKind:
+			kind = "StatefulSet"
 		}
 		r.workloads = append(r.workloads, v1.Workload{Kind: kind, Name: []string{"front", "worker"}[i]})
 	}

@@ -34,6 +34,9 @@ var (
 // lastDeployLimit leaves time for the scheduled retries of a rollout, and for the longest crash backoff.
 const lastDeployLimit = 20 * time.Minute
 
+// seedsPerRareFailure limits the rate of seeds whose failure is only counted.
+const seedsPerRareFailure = 100
+
 func isTracing() bool { return *tracedSeed != 0 || *traceDeploys }
 
 // TestRandomDeploys deploys a protected chart again and again, while people interfere and things break. It runs the
@@ -45,12 +48,16 @@ func isTracing() bool { return *tracedSeed != 0 || *traceDeploys }
 //  2. A copy gets a new value only from the deploy of its template, after a passed or waived trial, or from the
 //     stable release.
 //  3. After all faults have ended, a deploy of a good value is Delivered, and so is a rollback to a good version.
+//     A person may have to delete a StatefulSet's running pod, if Kubernetes waits for it and the verdict names it.
 //  4. A value that skips its trial isn't proven before a bake.
 //  5. A deploy of a good value and good images never fails, unless somebody undoes it, or the value was withdrawn
 //     before.
 //  6. The operator restarts a workload only if its copy has changed, or a pod runs another value.
+//  7. The operator deletes a running pod only if it is unready, and only for a change that the operator has made
+//     itself. It deletes no running pod of a StatefulSet while another is stopping.
 //
-// A breach of promise 5 or 6 that takes two unusual events is only counted, and -v prints it.
+// A false Delivered and a breach of promise 7 always fail the test. Any other breach that takes two unusual events is
+// only counted, and -v prints it. The test fails if more than one seed in seedsPerRareFailure has such a breach.
 //
 // To replay a seed, and print its script:
 //
@@ -69,6 +76,7 @@ func TestRandomDeploys(t *testing.T) {
 	}
 	deliveries := 0
 	rareFailures := 0
+	seedsWithDeletion := 0
 	for seed := first; seed < first+count; seed++ {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
@@ -76,13 +84,18 @@ func TestRandomDeploys(t *testing.T) {
 				defer func() { r.logf("the script:\n%s", r.script) }()
 				r.runSeed(seed)
 				deliveries += r.deliveries
+				seedsWithDeletion += min(r.manualDeletions, 1)
 				if r.rareFailure != "" {
 					rareFailures++
 				}
 			})
 		})
 	}
-	t.Logf("%d seeds have checked %d verdicts Delivered, and %d had a rare failure", count, deliveries, rareFailures)
+	t.Logf("%d seeds have checked %d verdicts Delivered. In %d a person deleted a pod, and %d had a rare failure",
+		count, deliveries, seedsWithDeletion, rareFailures)
+	if limit := count / seedsPerRareFailure; limit > 0 && rareFailures > limit {
+		t.Errorf("%d of %d seeds had a rare failure, want at most %d", rareFailures, count, limit)
+	}
 }
 
 // TestDeployRegressions replays scripts of TestRandomDeploys that have each found a bug. To add one, save the script
@@ -99,7 +112,13 @@ func TestDeployRegressions(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			bubble.Test(t, func(t *testing.T) { newDeployRun(t).replay(string(script)) })
+			bubble.Test(t, func(t *testing.T) {
+				r := newDeployRun(t)
+				r.replay(string(script))
+				if r.rareFailure != "" {
+					t.Errorf("the script breaks a promise again: %s", r.rareFailure)
+				}
+			})
 		})
 	}
 }
@@ -123,8 +142,8 @@ type deployRun struct {
 	// usesHelm is set if the deploy tool prunes, and applies the ConfigSet last. Otherwise it acts like kubectl apply.
 	usesHelm  bool
 	workloads []v1.Workload
-	// recreates says for each workload whether it has the strategy Recreate.
-	recreates [2]bool
+	// variants has each workload's kind as the script names it, such as recreateKind.
+	variants [2]string
 	// traits has the traits of the chart's programs, and firstStarts says when a container first ran each image.
 	traits      map[string]bool
 	firstStarts map[string]time.Time

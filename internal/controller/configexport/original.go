@@ -165,7 +165,10 @@ func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed)
 		o.released.undone = r.link(o).source.lastRollout(ctx).State == store.RolloutUndone
 	}
 	facts := g.copyFacts(o)
-	o.copy = observedCopy{isAdopted: facts.Adopts(), awaitsRelease: facts.AwaitsRelease(), isDamaged: facts.IsDamaged()}
+	o.copy = observedCopy{
+		isAdopted: facts.Adopts(), awaitsRelease: facts.AwaitsRelease(), isDamaged: facts.IsDamaged(),
+		hasAbandonedCandidate: facts.HasAbandonedCandidate(),
+	}
 	_, hasOwnContent := o.oldFiles()
 	switch {
 	case !o.copy.awaitsRelease || !o.released.hasContent():

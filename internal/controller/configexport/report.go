@@ -61,6 +61,7 @@ func buildReport(g *group, o *observed, d *decision) statusReport {
 	if r.status.TemplateAhead && rollout.exportPlan.Status.Phase == v1.ExportRejected {
 		sentences = append(sentences, configsync.TemplateAheadWarning)
 	}
+	sentences = append(sentences, o.stuckPodNotes()...)
 	sentences = append(sentences, rolloutNotes(rollout, r.status.Rollout, condition)...)
 	if warning := o.unavailableWarning(&attempted.status); warning != "" && condition.Reason == v1.ReasonSynced {
 		sentences = append(sentences, warning)
@@ -120,6 +121,16 @@ func (o *observed) deliveryWait(attempted *delivery) time.Duration {
 
 func (o *observed) wasJustRestarted(status *v1.ConfigExportStatus) bool {
 	return status.RestartedTime != nil && o.now.Sub(status.RestartedTime.Time) < startupGrace
+}
+
+// stuckPodNotes names each pod that blocks the update of a StatefulSet.
+func (o *observed) stuckPodNotes() (notes []string) {
+	for _, name := range o.export.Spec.Restart {
+		if w := o.pods[name].workload; w != nil && w.DescribeStuckPod(o.now) != "" {
+			notes = append(notes, w.DescribeStuckPod(o.now))
+		}
+	}
+	return notes
 }
 
 // unavailableWarning names the first restarted workload that lacks available pods, or is "".

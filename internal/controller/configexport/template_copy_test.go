@@ -394,3 +394,18 @@ func TestRollbackReplacesBrokenPodOfStatefulSet(t *testing.T) {
 		f.require(got == want, fmt.Sprintf("with the error %v, the pod is ready: %t, want %t", storeErr, got, want))
 	}
 }
+
+func TestNewTemplateNamesRunningPodOfStatefulSet(t *testing.T) {
+	for _, storeErr := range []error{nil, errStoreDown} {
+		f := &copyFixture{fixture: newFixture(t, "StatefulSet", ""), storeErr: storeErr}
+		f.export().Spec.CopyOf = "original"
+		f.commit("good")
+		f.advance(tick)
+		f.revoked = "good"
+		f.setImage("next")
+		f.advance(10 * bake)
+		f.expectCount("PodDeleted", 0)
+		conditions := fmt.Sprint(f.export().Status.Conditions)
+		f.require(strings.Contains(conditions, " delete pod web-0`"), "want the command that deletes the pod in "+conditions)
+	}
+}

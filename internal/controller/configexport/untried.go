@@ -76,7 +76,7 @@ func (g *group) needsHold(o *observed) bool {
 		return true // The workload will test the content once it is back.
 	}
 	// The export is new, was edited, or has only had its seed. That begins no hold if the pods already run its
-	// content, or if the object has the candidate of a running rollout.
+	// content, or if the object has a candidate.
 	if !isHolding && (o.podsRunNewSource() || o.inheritsCandidate()) {
 		return false
 	}
@@ -147,13 +147,14 @@ func (o *observed) podsRunNewSource() bool {
 	return o.allWorkloadsHaveDigest(o.stableDigest())
 }
 
-// inheritsCandidate reports whether a new export finds the running rollout's candidate in its object. That
-// happens if an export with the policy Retain is deleted and re-created during a rollout. The object's content
-// must not be saved as the old content then, or a rollback would return to the candidate.
+// inheritsCandidate reports whether a new export finds a candidate in its object. That happens if an export with the
+// policy Retain is deleted during a rollout, and re-created. The object's content must not be saved as the old content
+// then, or a rollback would return to the candidate.
 func (o *observed) inheritsCandidate() bool {
 	isRecreated := o.export.Status.Digest == "" && o.hasWritten(o.object) && !o.hasUnchangedTemplateSeed()
-	hasCandidate := o.rollout.reply.Candidate && o.rollout.candidate.failure.Reason == ""
-	return isRecreated && hasCandidate && !o.objectDiffers(o.rollout.candidate.content.files)
+	isOffered := o.rollout.reply.Candidate && o.rollout.candidate.failure.Reason == ""
+	hasOfferedCandidate := isOffered && !o.objectDiffers(o.rollout.candidate.content.files)
+	return isRecreated && (hasOfferedCandidate || o.copy.hasAbandonedCandidate)
 }
 
 // allWorkloadsHaveDigest reports whether each existing workload's label has the given digest.

@@ -145,6 +145,14 @@ func (f *Facts) Adopts() bool {
 	return f.HasOlderPods || isRestored
 }
 
+// HasAbandonedCandidate reports whether an adopted copy has content that neither a deploy nor the channel explains,
+// although the channel has kept an earlier release. The export's predecessor was then deleted during an update, as by
+// a rename that was reversed.
+func (f *Facts) HasAbandonedCandidate() bool {
+	hasEarlierRelease := f.Stable != f.Empty && !f.stableEqualsOriginal()
+	return f.Adopts() && f.HasWorkloadOwner && f.hasUnknownContent() && hasEarlierRelease
+}
+
 // AwaitsRelease reports whether the copy keeps its content instead of taking the stable release, which is older than
 // the copy, or lacks the original's keys. The first matching case wins.
 func (f *Facts) AwaitsRelease() bool {

@@ -67,7 +67,7 @@ func isSimilarExit(baseline *v1.ExportHabit, container string, code int32, runSe
 	}
 	shorter := min(baseline.RunSeconds, runSeconds)
 	longer := max(baseline.RunSeconds, runSeconds)
-	similarTime := longer <= 2*shorter || longer < int64(shortRunLimit.Seconds())
+	similarTime := longer <= 2*shorter || longer < int64(steadyTime.Seconds())
 	return baseline.Container == container && baseline.ExitCode == code && similarTime
 }
 

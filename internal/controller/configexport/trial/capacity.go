@@ -3,7 +3,6 @@ package trial
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
@@ -16,9 +15,6 @@ import (
 //
 // A retry waits for replicas and capacity, even if that delays a good change. The last trial failed, so an untried
 // update would probably deliver a crash.
-
-// rescueCapacityWait is how long the trial of a failing workload waits for capacity before it is waived.
-const rescueCapacityWait = 10 * time.Second
 
 // planCapacity sets the number of a trial's pods, and records since when they have lacked a node, quota or
 // volume. If that lasts too long, it waives the trial: the update may begin without those pods.
@@ -77,7 +73,7 @@ func (d *decider) mayWaive(w *Workload, shortage *v1.ExportShortage) bool {
 	case d.requireTrial:
 		return false
 	case d.failsOnStable(w): // Its failing pods use the capacity, and the candidate may fix them.
-		return lasted >= rescueCapacityWait
+		return lasted >= outageDelay
 	}
 	// Otherwise, waive the trial after the timeout. But with a maxUnavailable of 0, the update would need the same
 	// extra capacity as the trial.

@@ -87,25 +87,14 @@
 //
 // # Timers
 //
-//	steadyTime, 10 s          until a restarted pod works again, and until a working workload can be relied on
-//	shortRunLimit, 10 s       until a container's run no longer suggests a crash loop
-//	noticeTime, 10 s          until an exit or a failure is no longer recent
-//	startMargin, 10 s         from a pod's usual startup time until it is overdue
-//	outageDelay, 10 s         until an outage counts
-//	rescueBake, 10 s          a rescue's longest bake
-//	rescueCapacityWait, 10 s  until a rescue's trial without room is waived
-//	stuckTime, 10 s           until an old pod that lost its readiness may be deleted
-//	recoveryTime, 15 s        until a pod that ran well on the stable content, and then crashed, fails
-//	unreadyLimit, 30 s        until a pod that was ready fails
-//	failureInterval, 30 s     until a pod that keeps failing counts as another failure
-//	stallTime, 45 s           until an update without progress can count as blocked, or begins without a pod
-//	the offer's timeout       until a pod that was never ready fails, and until a trial without room may be waived
-//
-// A bake ends a second later than it says, because Kubernetes truncates times (workingFor).
+// The offer has the bake and the timeout, after which a pod that was never ready fails, and a trial without room may be
+// waived. A bake ends a second later than it says, because Kubernetes truncates times (workingFor). durations.go lists
+// all other times.
 //
 // # Where a new rule goes
 //
-// A method that describes something, such as trackPod, changes nothing. The steps write to the state and the plan.
+// docs/contribute/testing.md says when a rule may be added. A method that describes something, such as trackPod,
+// changes nothing. The steps write to the state and the plan.
 //
 //	whether a pod works, fails or is blocked       classify in pods.go; missing_key.go
 //	how a pod's failures are counted               countFailures in history.go

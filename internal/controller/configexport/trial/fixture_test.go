@@ -191,6 +191,11 @@ func (s *fixture) reconcile() {
 			s.workload().Pods = append(s.workload().Pods, p)
 		}
 	}
+	s.workload().Awaited.Name = ""
+	firstUnready := slices.IndexFunc(s.workload().Pods, func(p Pod) bool { return !p.Ready && !p.Current })
+	if s.workload().Kind == "StatefulSet" && firstUnready >= 0 {
+		s.workload().Awaited.Name = s.workload().Pods[firstUnready].Name
+	}
 	s.in.Trials = map[string]Trial{}
 	for name, planned := range s.plan.Trials {
 		s.in.Trials[name] = Trial{Pods: s.pods("trial", s.tried[:min(planned.Pods, len(s.tried))])}

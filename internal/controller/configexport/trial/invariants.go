@@ -39,7 +39,7 @@ func (s *groupState) hasAttempt() bool { return s.phase == phaseTrial || s.phase
 
 // check returns an error if a part of the state doesn't fit its phase.
 func (r *record) check() error {
-	hasEvidence := len(r.attempt.histories) > 0 || len(r.attempt.inconclusive) > 0 || r.update != update{}
+	hasEvidence := len(r.attempt.histories)+len(r.attempt.origins)+len(r.attempt.inconclusive) > 0 || r.update != update{}
 	switch {
 	case !slices.Contains([]phase{phaseIdle, phaseTrial, phaseUpdating, phaseUpdated, phaseRejected}, r.phase):
 		return errors.New("the phase is unknown")

@@ -3,13 +3,9 @@ package trial
 import (
 	"fmt"
 	"slices"
-	"time"
 )
 
 // A failed trial is deleted, but one of its pods is detached, stopped and kept, so that the user can read its log.
-
-// firstRestartDelay is how long the kubelet may take for a container's first restart, which has no back-off.
-const firstRestartDelay = 5 * time.Second
 
 // planKeptPods plans to keep the last failed trial pod, and to delete all other kept pods. It gives up that pod
 // too once the user reverts the change, or another pod lacks quota.
@@ -71,7 +67,7 @@ func (d *decider) shouldStop(p *Pod) bool {
 		return true
 	}
 	// A first exit is followed by an immediate restart, so wait until that would have happened.
-	return last.Down && (last.Count > 1 || d.now.Sub(last.Finished) >= firstRestartDelay)
+	return last.Down && (last.Count > 1 || d.now.Sub(last.Finished) >= restartTime)
 }
 
 // failedPod returns the pod that the state names as failed, or nil if it is gone.

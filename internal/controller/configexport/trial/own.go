@@ -19,11 +19,6 @@ import (
 // The phases are those of any candidate. This file adds what the channel does in a rollout: it makes the offer,
 // times the last bake, and retries after a rejection.
 
-// rolloutGracePeriod is how long the workloads' update waits for a rollout to start, in case new keys were
-// deployed together with the edit. Without that wait, a workload that has no trial pod would restart with the edited
-// spec and the old keys, a combination that nobody wrote.
-const rolloutGracePeriod = 20 * time.Second
-
 // isUntried reports whether an export's wanted content differs from the content that it treats as stable.
 func (e *decodedExport) isUntried() bool { return e.wanted != nil && e.wanted.Digest != e.Stable }
 

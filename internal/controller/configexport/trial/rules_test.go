@@ -365,11 +365,23 @@ func TestDecideOutdatedPods(t *testing.T) {
 }
 
 func TestDecideOutdatedPodsOfStatefulSet(t *testing.T) {
-	statefulSet := func(s *fixture) { s.workload().Kind = "StatefulSet" }
+	statefulSet := func(s *fixture) {
+		s.workload().Kind = "StatefulSet"
+		s.workload().Awaited = AwaitedPod{Runs: true, MissedRestart: true}
+	}
+	onlyNewTemplate := func(s *fixture) { s.workload().Awaited.MissedRestart = false }
+	stopped := func(s *fixture) { s.workload().Awaited.Runs = false }
+	replacing := func(s *fixture) { s.workload().IsReplacingPod = true }
 	checkRows(t, steps{statefulSet, noTrial}, []row{
 		{"a pod that never got ready is deleted", steps{remaining(hangsFrom(-5)), until(5)}, "stuck=[old0]"},
 		{"its slow replacement stays", steps{until(5), remaining(hangsFrom(6)), until(90)}, "stuck=[]"},
 		{"a pod that has just lost its readiness stays", steps{remaining(healthy.unreadyFrom(2)), until(9)}, "stuck=[]"},
+		{"a running pod stays for a new template", steps{onlyNewTemplate, remaining(hangsFrom(-5)), until(200)}, "stuck=[]"},
+		{"a crashed one doesn't", steps{onlyNewTemplate, stopped, remaining(healthy.diesAt(3)), until(5)}, "stuck=[old0]"},
+		{"only one pod goes", steps{remaining(hangsFrom(-5), hangsFrom(-5)), until(5)}, "stuck=[old0]"},
+		{"none while another stops", steps{replacing, remaining(hangsFrom(-5)), until(5)}, "stuck=[]"},
+		{"none while another starts", steps{updated(readyFrom(9)), remaining(hangsFrom(-5)), until(8)}, "stuck=[]"},
+		{"the next once that works", steps{updated(readyFrom(9)), remaining(hangsFrom(-5)), until(9)}, "stuck=[old0]"},
 	})
 }
 

@@ -10,10 +10,6 @@ import (
 // An idle export stops polling its pods, and relies on watches. This file finds the cases in which that is
 // unsafe, because the mere passing of time would change a decision.
 
-// longRunTime is the run time from which a recurring exit needs no polling. The full reconcile at the end of
-// each idle period notices soon enough that such an exit has stopped.
-const longRunTime = 30 * time.Minute
-
 // BaselineExitMayExpire reports whether an export must keep polling to see a recurring exit stop.
 //
 // Suppose that pods crashed every 20 s during an incident. That entry expires once a pod has run for over 40 s,

@@ -9,9 +9,6 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// outageDelay is how long a workload must fail on the stable content before that counts as an outage.
-const outageDelay = 10 * time.Second
-
 // stableHealth is a workload's health on the stable content.
 type stableHealth struct {
 	// working counts the pods that work. unhealthy counts the pods that fail or have lost their readiness.
@@ -139,7 +136,7 @@ func (d *decider) stableHealthOf(w *Workload) stableHealth {
 			health.unhealthy++
 			failing = append(failing, f)
 			// An outdated pod counts too if it keeps a StatefulSet from ever getting to its current template.
-			if p.Current || w.isStuckOn(p) {
+			if p.Current || (w.Kind == "StatefulSet" && !p.Ready) {
 				templateFailure = cmp.Or(templateFailure, f)
 			}
 		case p.hasLostReadiness():
@@ -191,15 +188,9 @@ func (d *decider) planRollback() {
 	}
 	pending := false
 	for _, w := range d.monitored {
-		for i := range w.Pods {
-			p := &w.Pods[i]
-			if p.Ended != "" || !d.mayRunCandidate(p) {
-				continue
-			}
-			pending = true
-			if w.isStuckOn(p) {
-				d.plan.Stuck = append(d.plan.Stuck, p.Name)
-			}
+		pending = pending || w.hasPod(d.mayRunCandidate)
+		if p := d.deletablePod(w); p != nil && d.mayRunCandidate(p) {
+			d.plan.Stuck = append(d.plan.Stuck, p.Name)
 		}
 	}
 	if !pending {

@@ -89,9 +89,10 @@ type candidate struct {
 
 // attempt holds the evidence from one run of the candidate through the trial and the update.
 type attempt struct {
-	// histories has the failures of the pods that run the candidate, most failures first. In an update, it also has
-	// each workload's origin (update_origin.go).
+	// histories has the failures of the pods that run the candidate, most failures first.
 	histories []v1.ExportPod
+	// origins describes the workloads before the update.
+	origins []v1.ExportOrigin
 	// inconclusive names the trials that failed while their workloads didn't work either.
 	inconclusive []string
 }

@@ -1,6 +1,8 @@
 package trial
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -23,7 +25,7 @@ type record struct {
 func decode(status *v1.ExportRolloutStatus) record {
 	state := groupState{
 		phase:   phase(status.Phase),
-		attempt: attempt{histories: status.Pods, inconclusive: status.Excused},
+		attempt: decodeAttempt(status),
 		update:  update{progress: status.Progress, failures: status.Failures, failedAt: decodeTime(status.FailureTime)},
 		candidate: candidate{
 			id: status.ID, release: status.Release, retries: status.Retries, noTrial: status.NoTrial,
@@ -53,11 +55,26 @@ func decode(status *v1.ExportRolloutStatus) record {
 	return record{groupState: state, digest: status.Digest, wantedHash: status.StableHash}
 }
 
+// decodeAttempt also reads the origins of version 0.11.0, which stored each as a pod with a special owner.
+func decodeAttempt(status *v1.ExportRolloutStatus) attempt {
+	decoded := attempt{origins: slices.Clone(status.Origins), inconclusive: status.Excused}
+	for _, pod := range status.Pods {
+		workload, isOrigin := strings.CutSuffix(pod.Owner, " before the update")
+		if isOrigin {
+			origin := v1.ExportOrigin{Workload: workload, Template: pod.Name, StartTime: pod.StartTime, HadLapse: pod.Lapses > 0}
+			decoded.origins = append(decoded.origins, origin)
+		} else {
+			decoded.histories = append(decoded.histories, pod)
+		}
+	}
+	return decoded
+}
+
 // encode is the inverse of decode. The result shares no memory with the record.
 func (r *record) encode() v1.ExportRolloutStatus {
 	status := v1.ExportRolloutStatus{
 		Phase: v1.ExportPhase(r.phase),
-		Pods:  r.attempt.histories, Excused: r.attempt.inconclusive,
+		Pods:  r.attempt.histories, Origins: r.attempt.origins, Excused: r.attempt.inconclusive,
 		Progress: r.update.progress, Failures: r.update.failures, FailureTime: encodeTime(r.update.failedAt),
 
 		ID: r.candidate.id, Release: r.candidate.release, Retries: r.candidate.retries, NoTrial: r.candidate.noTrial,

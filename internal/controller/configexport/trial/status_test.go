@@ -12,6 +12,21 @@ import (
 )
 
 // Each field is set alone, so this fails for a field that decode or encode lacks, or stores in another's place.
+// Version 0.11.0 stored a workload's origin among the pods.
+func TestDecodeOriginAmongPods(t *testing.T) {
+	pod := v1.ExportPod{Name: "web-0", Owner: "StatefulSet web", Failures: 1}
+	origin := v1.ExportPod{
+		Name: "1a2b", Owner: "StatefulSet web before the update", StartTime: statusTime(at(5)), Lapses: 1,
+	}
+	got := new(decode(&v1.ExportRolloutStatus{Pods: []v1.ExportPod{origin, pod}})).encode()
+	want := v1.ExportRolloutStatus{Pods: []v1.ExportPod{pod}, Origins: []v1.ExportOrigin{
+		{Workload: "StatefulSet web", Template: "1a2b", StartTime: statusTime(at(5)), HadLapse: true},
+	}}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("encode(decode(status)) = %+v, want %+v", got, want)
+	}
+}
+
 func TestEncodeRestoresEachField(t *testing.T) {
 	for i := range reflect.TypeFor[v1.ExportRolloutStatus]().NumField() {
 		var want v1.ExportRolloutStatus

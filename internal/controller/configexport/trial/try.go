@@ -8,10 +8,6 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// maxBackOff is how long a trial pod may stay in crash back-off while its workload is down too. The trial is
-// then replaced, because a new pod starts at once.
-const maxBackOff = 30 * time.Second
-
 // trackedTrial is the trial of one Deployment: extra (canary) pods that run the candidate.
 type trackedTrial struct {
 	name     string
@@ -273,9 +269,9 @@ func (trial *trackedTrial) failedOnlyAtStartup(name string) bool {
 	})
 }
 
-// isInLongBackOff reports whether a trial pod has waited at least maxBackOff for a container's restart.
+// isInLongBackOff reports whether a trial pod has waited at least unreadyLimit for a container's restart.
 func (trial *trackedTrial) isInLongBackOff(now time.Time) bool {
 	return slices.ContainsFunc(trial.pods, func(pod trackedPod) bool {
-		return pod.isDown() && now.Sub(pod.lastExit().Finished) >= maxBackOff
+		return pod.isDown() && now.Sub(pod.lastExit().Finished) >= unreadyLimit
 	})
 }

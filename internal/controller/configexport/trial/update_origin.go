@@ -7,23 +7,15 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// An update replaces the pods that show what a workload was like before. So the attempt keeps each workload's origin
-// among the pods' histories. Name is the hash of its pod template. StartTime is when its longest-running pod last
-// started. Lapses is 1 if a pod had lost its readiness within the last bake.
+// An update replaces the pods that show what a workload was like before. So the attempt keeps each workload's origin.
 
-func originOwner(w *Workload) string { return w.String() + " before the update" }
-
-// recordOrigin records w's origin. It is called when the update begins.
-func (d *decider) recordOrigin(w *Workload) {
-	origin := v1.ExportPod{Name: w.DeclaredTemplate, Owner: originOwner(w)}
-	pods := d.stablePods(w)
-	if len(pods) > 0 {
+// describeOrigin returns w's origin. It is called when the update begins.
+func (d *decider) describeOrigin(w *Workload) v1.ExportOrigin {
+	origin := v1.ExportOrigin{Workload: w.String(), Template: w.DeclaredTemplate, HadLapse: w.hasPod(d.hadRecentLapse)}
+	if pods := d.stablePods(w); len(pods) > 0 {
 		origin.StartTime = statusTime(d.now.Add(-longestRun(pods, d.now)))
 	}
-	if w.hasPod(d.hadRecentLapse) {
-		origin.Lapses = 1
-	}
-	d.recordHistories(origin.Owner, []trackedPod{{Pod: new(Pod), history: origin}})
+	return origin
 }
 
 // hadRecentLapse reports whether p is in a lapse, or has got ready within the last bake and long after its start. A
@@ -36,24 +28,24 @@ func (d *decider) hadRecentLapse(p *Pod) bool {
 // wasSteady reports whether w's pods are known to have stayed ready before the update.
 func (d *decider) wasSteady(w *Workload) bool {
 	origin := d.originOf(w)
-	return origin != nil && origin.Lapses == 0
+	return origin != nil && !origin.HadLapse
 }
 
 // originOf returns w's origin, or nil. Operators up to 0.10.0 record no origin.
-func (d *decider) originOf(w *Workload) *v1.ExportPod {
-	histories := d.state.attempt.histories
-	i := slices.IndexFunc(histories, func(history v1.ExportPod) bool { return history.Owner == originOwner(w) })
+func (d *decider) originOf(w *Workload) *v1.ExportOrigin {
+	origins := d.state.attempt.origins
+	i := slices.IndexFunc(origins, func(origin v1.ExportOrigin) bool { return origin.Workload == w.String() })
 	if i < 0 || !d.state.phase.sharesCandidate() {
 		return nil
 	}
-	return &histories[i]
+	return &origins[i]
 }
 
 // hasNewTemplate reports whether w got another pod template during the update. No pod has run that template on the
 // stable content, so a failure may be the template's own.
 func (d *decider) hasNewTemplate(w *Workload) bool {
 	origin := d.originOf(w)
-	return origin != nil && origin.Name != w.DeclaredTemplate
+	return origin != nil && origin.Template != w.DeclaredTemplate
 }
 
 // excuseNewTemplate drops the startup failures of a new template's pods in their first minute. A bake of untried

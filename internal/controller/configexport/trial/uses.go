@@ -2,6 +2,7 @@ package trial
 
 import (
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
@@ -24,6 +25,13 @@ func UsesConfigMap(pod *corev1.PodSpec, name string) bool {
 
 // Uses reports whether a pod takes variables or files from an export's object: its ConfigMap or Secret.
 func Uses(pod *corev1.PodSpec, export *v1.ConfigExport) bool { return len(references(pod, export)) > 0 }
+
+// UsesAnyCopy reports whether a pod uses an export's original, or the export's copy for any pod template.
+func UsesAnyCopy(pod *corev1.PodSpec, export *v1.ConfigExport) bool {
+	return slices.ContainsFunc(slices.Concat(variableReferences(pod), volumeReferences(pod)), func(r reference) bool {
+		return *r.name == export.Spec.CopyOf || strings.HasPrefix(*r.name, export.Name)
+	})
+}
 
 // InitContainerUses reports whether a pod's named init container takes variables or files from an export's object.
 func InitContainerUses(pod *corev1.PodSpec, name string, export *v1.ConfigExport) bool {

@@ -28,7 +28,7 @@ func (e *Evidence) checkBake(record *v1.ExportDelivery, podsRun bool) (check bak
 	record.Bake.Failure = ""
 	record.Bake.Failures = 0
 	switch {
-	case e.IsUnused && e.IsDeployed && !e.WasOnStandby:
+	case e.IsUnused && e.IsDeployed && e.IsUndone:
 		record.Bake.Failure = "The workload has left the copy before its bake ended, as after kubectl rollout undo."
 		return check
 	case e.IsUnused:

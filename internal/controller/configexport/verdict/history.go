@@ -78,6 +78,15 @@ func RecordSeed(record *v1.ExportDelivery, seed Seed) {
 	}
 }
 
+// ResumeBake opens the bake again for content whose bake never ended. A rollout may make such content stable without
+// any bake, as when it is a revert in an outage.
+func ResumeBake(record *v1.ExportDelivery, digest string) {
+	isBaking := record.Bake != nil && record.Bake.Digest == digest
+	if !isBaking && slices.Contains(record.Unproven, digest) && !slices.Contains(record.Withdrawn, digest) {
+		record.Bake = &v1.ExportBake{Digest: digest}
+	}
+}
+
 // isFirstInstall reports whether a seed is for a new application, which has never worked.
 func isFirstInstall(record *v1.ExportDelivery, seed Seed) bool {
 	// The export itself may have proven nothing, as when its workloads had no replicas. Its ConfigSet then knows more.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 )
@@ -36,102 +35,118 @@ var errHandshakeTimeout = fmt.Errorf("TLS handshake: %w", context.DeadlineExceed
 // errSuperseded cancels an attempt because another attempt of its call is further ahead.
 var errSuperseded = errors.New("another attempt got a connection first")
 
-// readAttempts holds the running attempts of one read.
-type readAttempts struct {
-	mu sync.Mutex
-	// running has the attempts in flight, oldest first.
-	running []*readAttempt
-	// exhausted is set once the read may start no further attempt.
-	exhausted bool
+// An attempt tries one endpoint. It is also the only context that its requests get, because each further context is a
+// measurable part of a call. The request's trace and the dialers find it with attemptOf.
+type attempt struct {
+	context.Context
+	cancel context.CancelCauseFunc
+	// endpoint is an index into Options.Endpoints.
+	endpoint int
+	// ping is set if the attempt begins with a ping, and isRead if it takes part in the rules above.
+	ping, isRead bool
+	progress     progress
+
+	// group.mu guards the remaining fields. waiting is set while a read's attempt waits for a connection.
+	group               *attemptGroup
+	waiting, superseded bool
+	cancelDials         []context.CancelFunc
 }
 
-// A readAttempt is the context of one attempt of a read. The request's trace and the TLS dialer find it with
-// attemptOf.
-type readAttempt struct {
-	context.Context
-	cancel   context.CancelCauseFunc
-	all      *readAttempts
-	endpoint int
-	// waiting is set while the attempt waits for a connection. all.mu guards it.
-	waiting bool
+// attemptGroup holds the attempts of one call.
+type attemptGroup struct {
+	mu sync.Mutex
+	// all has the attempts so far, oldest first. An ended attempt's dial continues, for use by a later request.
+	all []*attempt
+	// exhausted is set once the call may start no further attempt.
+	exhausted bool
 }
 
 type attemptKey struct{}
 
 // Value implements context.Context.
-func (a *readAttempt) Value(key any) any {
+func (a *attempt) Value(key any) any {
 	if key == (attemptKey{}) {
 		return a
 	}
 	return a.Context.Value(key)
 }
 
-// attemptOf returns the attempt to which a request or its dial belongs, or nil.
-func attemptOf(ctx context.Context) *readAttempt {
-	a, _ := ctx.Value(attemptKey{}).(*readAttempt)
-	return a
+// attemptOf returns the attempt to which a request or its dial belongs. Outside an attempt, it returns one that nothing
+// else knows.
+func attemptOf(ctx context.Context) *attempt {
+	if a, ok := ctx.Value(attemptKey{}).(*attempt); ok {
+		return a
+	}
+	return new(attemptGroup).add(context.Background(), false)
 }
 
-// begin adds an attempt, whose context ends with ctx at the latest.
-func (r *readAttempts) begin(ctx context.Context, endpoint int) *readAttempt {
-	a := &readAttempt{all: r, endpoint: endpoint}
+// add adds an attempt, whose context ends with ctx at the latest.
+func (g *attemptGroup) add(ctx context.Context, isLast bool) *attempt {
+	a := &attempt{group: g}
 	a.Context, a.cancel = context.WithCancelCause(ctx)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.running = append(r.running, a)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.all = append(g.all, a)
+	g.exhausted = isLast
 	return a
 }
 
-// end removes an attempt. Its dial, if any, continues until handshakeTimeout, for use by a later request.
-func (a *readAttempt) end() {
-	a.all.mu.Lock()
-	defer a.all.mu.Unlock()
-	a.all.running = slices.DeleteFunc(a.all.running, func(other *readAttempt) bool { return other == a })
+// end cancels all attempts. If one of them has won, it also closes their dials.
+func (g *attemptGroup) end(won bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, a := range g.all {
+		if won {
+			a.supersede()
+		}
+		a.cancel(nil)
+	}
 }
 
-// markExhausted notes that the read may start no further attempt.
-func (r *readAttempts) markExhausted() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.exhausted = true
+// supersede cancels the attempt and its dials. The caller holds group.mu.
+func (a *attempt) supersede() {
+	a.superseded = a.isRead
+	a.cancel(errSuperseded)
+	for _, cancel := range a.cancelDials {
+		cancel()
+	}
 }
 
-// wantConn notes that the attempt waits for a connection.
-func (a *readAttempt) wantConn() {
-	a.all.mu.Lock()
-	defer a.all.mu.Unlock()
-	a.waiting = true
+// setWaiting notes whether the attempt waits for a connection. It reports whether a read's attempt is superseded.
+func (a *attempt) setWaiting(waiting bool) (superseded bool) {
+	a.group.mu.Lock()
+	defer a.group.mu.Unlock()
+	a.waiting = waiting && a.isRead
+	return a.superseded
 }
 
 // claimConn cancels the attempts that still wait for a connection to the same endpoint. net/http would give them
 // this attempt's connection next, so they couldn't reach another node anyway. An attempt calls it when it gets its
 // connection, and again with the response, for the attempts that have started meanwhile.
-func (a *readAttempt) claimConn() {
-	a.all.mu.Lock()
-	defer a.all.mu.Unlock()
+func (a *attempt) claimConn() {
+	a.group.mu.Lock()
+	defer a.group.mu.Unlock()
 	a.waiting = false
 	// Two attempts may get their connections at the same moment, and one of them must survive.
 	if a.Err() != nil {
 		return
 	}
-	for _, other := range a.all.running {
+	for _, other := range a.group.all {
 		if other.waiting && other.endpoint == a.endpoint {
-			other.cancel(errSuperseded)
+			other.supersede()
 		}
 	}
 }
 
-func (a *readAttempt) isSuperseded() bool { return errors.Is(context.Cause(a), errSuperseded) }
-
 // keepsHandshake reports whether the attempt's handshake may exceed handshakeTimeout. That holds for the oldest
 // attempt that waits for the endpoint, as long as further attempts can get past a frozen node. The attempt's own
 // timeout still applies.
-func (a *readAttempt) keepsHandshake() bool {
-	a.all.mu.Lock()
-	defer a.all.mu.Unlock()
-	for _, other := range a.all.running {
+func (a *attempt) keepsHandshake() bool {
+	a.group.mu.Lock()
+	defer a.group.mu.Unlock()
+	for _, other := range a.group.all {
 		if other.waiting && other.endpoint == a.endpoint {
-			return other == a && !a.all.exhausted
+			return other == a && !a.group.exhausted
 		}
 	}
 	return false
@@ -141,23 +156,21 @@ func (a *readAttempt) keepsHandshake() bool {
 func untilSuperseded(ctx context.Context) (context.Context, context.CancelFunc) {
 	a := attemptOf(ctx)
 	ctx, cancel := context.WithCancel(ctx)
-	if a == nil {
-		return ctx, cancel
+	a.group.mu.Lock()
+	defer a.group.mu.Unlock()
+	if a.superseded {
+		cancel()
+	} else if a.isRead {
+		a.cancelDials = append(a.cancelDials, cancel)
 	}
-	// The attempt's context ends with its call, which releases this function.
-	context.AfterFunc(a, func() {
-		if a.isSuperseded() {
-			cancel()
-		}
-	})
 	return ctx, cancel
 }
 
 // withHandshakeTimeout returns the context for a TLS handshake. Its cause says why it ended.
 func withHandshakeTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	a := attemptOf(ctx)
-	p := progressOf(ctx)
-	if a == nil {
+	p := &a.progress
+	if !a.isRead {
 		timeout := handshakeTimeout
 		// net/http itself repeats a long poll whose member has died. Behind a Service, that dial queues at a survivor.
 		if p.handshakeGrace > 0 && p.wasConnected() {

@@ -131,7 +131,7 @@ func (c *Client) checkBeforeWrite(ctx context.Context, endpoint string, write ca
 	defer cancel()
 	response, err := c.send(ctx, endpoint, call{method: http.MethodGet, path: "/v1/cluster"}, token)
 	if err == nil {
-		_, _ = readBody(response.Body) // Only a drained connection is reused.
+		_, _ = new(progress).readBody(response) // Only a drained connection is reused.
 		_ = response.Body.Close()
 	}
 	// An error with an HTTP status has passed checkCluster, so the write may go ahead. Without a status, the

@@ -39,16 +39,15 @@ type stream struct {
 // openStream opens a stream, and fails over to other endpoints if necessary. The caller closes the stream.
 func (c *Client) openStream(ctx context.Context, call call, idleTimeout time.Duration) (*stream, error) {
 	f := &failover[*stream]{client: c, call: call, discard: (*stream).close}
-	f.send = func(attempt context.Context, endpoint string) (*stream, error) {
+	f.send = func(a *attempt, endpoint string) (*stream, error) {
 		s := &stream{client: c, call: call, endpoint: endpoint, idleTimeout: idleTimeout}
 		// An open stream outlives its attempt, so the attempt's context can cancel it only until this function
 		// returns. The stream's dial still belongs to the attempt.
-		dialCtx := withProgress(context.WithValue(ctx, attemptKey{}, attemptOf(attempt)), progressOf(attempt))
-		s.context, s.cancel = context.WithCancelCause(dialCtx)
-		detach := context.AfterFunc(attempt, func() { s.cancel(context.Cause(attempt)) })
+		s.context, s.cancel = context.WithCancelCause(context.WithValue(ctx, attemptKey{}, a))
+		detach := context.AfterFunc(a, func() { s.cancel(context.Cause(a)) })
 		defer detach()
-		stopTimer := progressOf(attempt).afterSilence(idleTimeout, s.expire)
-		defer stopTimer()
+		a.progress.beginRequest(idleTimeout, s.cancel, errIdleTimeout)
+		defer a.progress.endRequest()
 		if err := s.connect(); err != nil {
 			err = s.explainIdleTimeout(err)
 			s.close()

@@ -39,9 +39,13 @@ func (p *Cache) Count(view *config.View, namespace string, channel *config.Chann
 
 	isSameChannel := isCached && cached.generation == current.generation && cached.channelRevision == channel.Revision
 	isOlder := cached.revision <= view.Revision
-	if isSameChannel && isOlder && view.Unchanged(namespace, channel.Policy.Prefixes(), nil, cached.revision) {
+	isKnown := isSameChannel && isOlder
+	if isKnown && view.Unchanged(namespace, channel.Policy.Prefixes(), nil, cached.revision) {
 		current.keys = cached.keys
-	} else {
+	} else if isKnown {
+		current.keys, compared, isKnown = updateCount(view, namespace, channel, cached)
+	}
+	if !isKnown {
 		current.keys, compared = countPendingKeys(view, namespace, channel)
 	}
 
@@ -70,6 +74,40 @@ func HasLayers(view *config.View, namespace string, channel *config.Channel) boo
 	}
 	release, err := view.Release(namespace, newestRelease(channel))
 	return err == nil && release.Layers != config.JoinLayers(channel.Policy.Layers)
+}
+
+// updateCount corrects an earlier count by the keys that have changed since. Otherwise one write to a base would make
+// each of its channels compare all keys again. ok is false if only countPendingKeys can tell, or is quicker.
+func updateCount(
+	view *config.View, namespace string, channel *config.Channel, earlier pendingCount,
+) (pending, compared int, ok bool) {
+	pinned, err := view.AtRelease(namespace, newestRelease(channel))
+	if err != nil || earlier.keys == maxPendingKeys || HasLayers(view, namespace, channel) {
+		return 0, 0, false
+	}
+	// Searching one revision costs a fraction of comparing one key.
+	const revisionsPerKey = 4
+	revisions := view.Revision - earlier.revision
+	if revisions > uint64(revisionsPerKey*pinned.Pinned().Keys()) {
+		return 0, 0, false
+	}
+	pending, compared = earlier.keys, int(revisions/revisionsPerKey)
+	sides := config.DiffOptions{From: earlier.revision, To: view.Revision, Limit: maxPendingKeys}
+	for page, err := range rollout.DiffPages(view, namespace, &channel.Policy, sides) {
+		if err != nil || page.Next != "" {
+			return 0, 0, false
+		}
+		for _, change := range page.Differences {
+			released, _ := pinned.GetAt(namespace, change.Key, pinned.Revision) // A release is never pruned.
+			if rollout.SameEntry(released, change.Before) {
+				pending++
+			} else if rollout.SameEntry(released, change.After) {
+				pending--
+			}
+			compared++
+		}
+	}
+	return min(pending, maxPendingKeys), compared, true
 }
 
 // countPendingKeys is Cache.count without the cache.

@@ -94,7 +94,10 @@ func (r *reconciler) inOther() store.ReadOptions {
 func (r *reconciler) otherPairs(ctx context.Context) ([]layered.Pair, error) {
 	layers := r.observed.After.Channel.Policy.Layers
 	var keys []string
-	for _, layer := range layers {
+	for i, layer := range slices.Backward(layers) {
+		if i == 0 && !layered.MayPair(layers, keys) {
+			return nil, nil
+		}
 		list := store.ListOptions{ReadOptions: r.inOther(), Prefix: layer, Limit: layered.MaxBaseKeys}
 		page, err := r.store.List(ctx, r.store.Namespace, list)
 		if err != nil || page.Next != "" {

@@ -26,6 +26,14 @@ func (c *Call) Pairs(
 		return nil, meta, err
 	}
 	defer c.gate.LeaveParser()
+	overlays, err := rendercache.KeysOf(view, namespace, layers[1:], meta.Revision, MaxPairedKeys)
+	if err != nil {
+		return nil, meta, err
+	}
+	if !layered.MayPair(layers, overlays) {
+		_, err = view.References(namespace, layers[0], meta.Revision) // A release may lack the base.
+		return nil, meta, err
+	}
 	keys, err := rendercache.KeysOf(view, namespace, layers, meta.Revision, MaxPairedKeys)
 	return layered.Pairs(layers, keys), meta, err
 }

@@ -46,11 +46,11 @@ func describeRelease(r *config.Release) releaseBody {
 	}
 }
 
-// visibleReleases returns the readable releases within the query's prefix, oldest first.
-func visibleReleases(r *http.Request, to target) ([]*config.Release, config.Standing, error) {
+// listReleases serves GET of /v1/releases/{namespace}: the readable releases within the query's prefix, oldest first.
+func (h *Handler) listReleases(w http.ResponseWriter, r *http.Request, to target) error {
 	view, meta, err := viewFor(r, to)
 	if err != nil {
-		return nil, meta, fmt.Errorf("read the releases of %s: %w", to.namespace, err)
+		return fmt.Errorf("read the releases of %s: %w", to.namespace, err)
 	}
 	var list []*config.Release
 	for _, release := range view.Releases(to.namespace) {
@@ -58,27 +58,18 @@ func visibleReleases(r *http.Request, to target) ([]*config.Release, config.Stan
 			list = append(list, release)
 		}
 	}
-	return list, meta, nil
-}
-
-// listReleases serves GET of /v1/releases/{namespace}.
-func (h *Handler) listReleases(w http.ResponseWriter, r *http.Request, to target) error {
-	list, meta, err := visibleReleases(r, to)
-	if err != nil {
-		return err
-	}
 	writeList(w, meta, to.namespace, "releases", list, describeRelease)
 	return nil
 }
 
 // getRelease serves GET of /v1/releases/{namespace}/{name}.
 func (h *Handler) getRelease(w http.ResponseWriter, r *http.Request, to target) error {
-	list, meta, err := visibleReleases(r, to)
+	view, meta, err := viewFor(r, to)
 	if err != nil {
-		return err
+		return fmt.Errorf("read the releases of %s: %w", to.namespace, err)
 	}
-	for _, release := range list {
-		if release.Name == to.name {
+	for _, release := range view.Releases(to.namespace) {
+		if release.Name == to.name && to.call.CanSee(to.query.Get("prefix"), gate.ReleaseExtent(release)) {
 			return writeJSON(w, meta, describeRelease(release))
 		}
 	}

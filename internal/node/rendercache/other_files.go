@@ -74,12 +74,17 @@ func (doc *Document) omittedBaseWarning(view *config.View, layers []document.Lay
 	if doc.key.Release == 0 {
 		return ""
 	}
-	keys, _ := KeysOf(view, doc.key.Namespace, doc.key.Folders()[:1], doc.Revision, maxOtherFiles)
+	var keys []string
 	for _, overlay := range layers[1:] {
 		for _, source := range overlay.Parts {
 			keys = append(keys, source.Key)
 		}
 	}
+	if !layered.MayPair(doc.key.Folders(), keys) {
+		return ""
+	}
+	baseKeys, _ := KeysOf(view, doc.key.Namespace, doc.key.Folders()[:1], doc.Revision, maxOtherFiles)
+	keys = append(keys, baseKeys...)
 	slices.Sort(keys)
 	for _, pair := range layered.Pairs(doc.key.Folders(), keys) {
 		if !slices.Contains(files, pair.Names[0]) {

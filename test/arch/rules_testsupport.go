@@ -102,6 +102,10 @@ var testSupport = Rules{
 		May: []string{"std", "./internal/node/httpapi", "./internal/node/rollout/readertable", "./pkg/config",
 			"./test/harness/..."},
 	},
+	"test/harness/widestore": {
+		May: []string{"std", "./internal/node/httpapi", "./internal/node/identity", "./pkg/access", "./pkg/config",
+			"./test/harness/..."},
+	},
 	"test/client": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "it holds only tests"}},

@@ -12,7 +12,7 @@ func checkRepeatedFlags(env *command.Env, guard *repeatedflag.Guard) error {
 	advice := map[string]string{"profile": repeatedflag.UseCommas, "kind": repeatedflag.UseCommas}
 	if env.Cmd.Flag("overlay") != nil {
 		advice["prefix"] = "to merge several, give the first as --prefix and the others as --overlay"
-	} else if env.Cmd.CommandPath() == env.ProgramName()+" channel set" {
+	} else if env.Cmd.Flag("layer") != nil {
 		advice["prefix"] = "to roll out several folders, give each as --layer"
 	}
 	warnings := guard.Warnings(advice)

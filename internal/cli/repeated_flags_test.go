@@ -89,6 +89,7 @@ func TestEveryFlagKeepsBothValuesOrWarns(t *testing.T) {
 
 func TestRepeatedFlagWarnsAndKeepsTheLastValue(t *testing.T) {
 	g := newAPIFixture(t)
+	g.want("settings set --feature-level 8", "", exitOK, "")
 	g.want("put pay common/log --value info", "", exitOK, "")
 	g.want("put pay web/port --value 80", "", exitOK, "")
 	once := g.want("render pay --prefix web/", "", exitOK, "")
@@ -97,6 +98,7 @@ func TestRepeatedFlagWarnsAndKeepsTheLastValue(t *testing.T) {
 	if twice.out != once.out {
 		t.Errorf("render with two prefixes prints %q, want %q", twice.out, once.out)
 	}
+	g.want("channel set pay c --prefix common/ --prefix web/", "", exitOK, "give each as --layer")
 	const same = "render pay --prefix web/ --prefix web/ --timeout 60s --timeout 1m -o json --output JSON"
 	if got := g.want(same, "", exitOK, "").err; got != "" {
 		t.Errorf("%s prints %q, want nothing", same, got)

@@ -215,11 +215,19 @@ func TestOnlyPutSuggestsAPatchForAShrinkingFile(t *testing.T) {
 }
 
 func TestCheckTakesNoRespelledSectionForLost(t *testing.T) {
-	for name, want := range map[string]bool{"application.yaml": false, "app.yaml": true} {
+	for name, want := range map[string]bool{"application.yaml": false, "applications.yaml": true} {
 		g := newEnvironments(t, fileTree{"base/" + name: "db:\n  maxSize: 3\n", "prod/a.txt": "a", "staging/a.txt": "a"})
 		g.saveConfig(fileTree{"base/" + name: "db.max-size: 3\n"})
 		if got := g.want("check"+gateFlags, "", exitOK, "").err; strings.Contains(got, "lose the section /db") != want {
 			t.Errorf("check of a respelled %s prints %q, want a warning of the section: %t", name, got, want)
 		}
+	}
+}
+
+// A render merges files of one name itself, and keeps both spellings.
+func TestPutWarnsOfARespelledFieldInFilesOfOneName(t *testing.T) {
+	for _, name := range []string{"appsettings.json", "application.yaml"} {
+		g := newEnvironments(t, fileTree{"base/" + name: `{"Db": {"Url": 1}}`, "prod/" + name: `{"Db": {"Url": 2}}`})
+		g.want("put shop app/base/"+name+" -", `{"Db": {"URL": 1}}`, exitOK, "field /Db/Url has left the base")
 	}
 }

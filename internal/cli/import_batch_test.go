@@ -174,7 +174,8 @@ func TestLargeImportChecksPermissionsFirst(t *testing.T) {
 		`rules: [{who: [token:app], may: [read], keys: [""]}, {who: [token:app], may: [write], keys: [k/]}]`, exitOK, "")
 	g.want("access mode enforced", "", exitOK, "")
 	delete(g.env, "CONCLAVE_ADMIN_TOKEN_FILE")
-	g.want("import pay - --token-file app", numberedLines(1200, "a")+`{"key":"y","text":""}`, exitDenied, `refuses "y"`)
+	g.want("import pay - --token-file app", numberedLines(1200, "a")+`{"key":"y","text":""}`, exitDenied,
+		`refuses "y", and perhaps later keys`)
 	g.want("import pay - --token-file app --prune", numberedLines(1200, "a"), exitDenied, "nothing was written")
 	g.want("get pay k/0000 --token-file app", "", exitNotFound, "")
 }
@@ -183,6 +184,8 @@ func TestLargeImportChecksTheQuotaFirst(t *testing.T) {
 	g := newAPIFixture(t)
 	g.want("settings set pay --quota 1MiB", "", exitOK, "")
 	g.want("import pay -", numberedLines(1100, strings.Repeat("a", 1000)), exitFailure, "the quota of namespace pay")
+	g.want("import pay -", numberedLines(8000, "a"), exitFailure, "the quota of namespace pay")
+	g.want("import pay - --dry-run", numberedLines(2, strings.Repeat("a", 600<<10)), exitFailure, "the quota of")
 	g.want("get pay k/0000", "", exitNotFound, "")
 	// Only the growth counts.
 	g.want("import pay -", numberedLines(1100, strings.Repeat("a", 600)), exitOK, "1100 created")

@@ -86,7 +86,7 @@ func (c *fileChange) urgency() int {
 }
 
 // shortenTextDiff drops a file's diff of lines if it is longer than limit fields. Only the file's name then remains.
-// It returns as how many fields the rest counts, and 1 if it dropped the diff.
+// It returns how much of the limit the file uses. dropped is 1 if it dropped the diff, and otherwise 0.
 func (c *fileChange) shortenTextDiff(env *command.Env, limit int) (used, dropped int) {
 	var text bytes.Buffer
 	_ = c.print(env, &text) // This only measures. The real print reports the error.

@@ -25,7 +25,9 @@ func (p *prediction) checkRenames(merges, pairs, storedPairs []layered.Document)
 			if doc.IsPair {
 				// Only the names suggest that the files belong together, so their rename must not fail a script.
 				severity = Warning
-				isLost = isLost && slices.Contains(p.deletedFromPairs, source.Key) && !isReported[source.Key]
+				// A rename that keeps the pair, as from application.yaml to application.yml, loses nothing.
+				// checkPairLosses has reported only the other deleted files.
+				isLost = isLost && slices.Contains(p.reportedPairLosses, source.Key) && !isReported[source.Key]
 			}
 			newKey := renamedTo(source.Key, newFiles[layerOf(doc, source.Key)], pairs)
 			if newKey == "" || !isLost || !hasContent(source) {

@@ -18,8 +18,11 @@ import (
 // errUnreadable replaces a library's message, which may quote a value.
 var errUnreadable = errors.New("the file is not UTF-8, or has a character that its format forbids")
 
-// listIndex matches a member name such as 0, with which a patch tries to address an item.
-var listIndex = regexp.MustCompile(`^\[?[0-9]+\]?$`)
+var (
+	springFileName = regexp.MustCompile(`(^|/)(application|bootstrap)[^/]*$`)
+	// listIndex matches a member name such as 0, with which a patch tries to address an item.
+	listIndex = regexp.MustCompile(`^\[?[0-9]+\]?$`)
+)
 
 // nestedFile is a parsed JSON, YAML or TOML file.
 type nestedFile struct {
@@ -53,7 +56,7 @@ func parseNested(text string, part document.Part) (*nestedFile, error) {
 		return root.member("spring") != nil || f.dottedNames(root)["spring"] != nil
 	}
 	f.isSpring = format == document.YAML &&
-		(springboot.IsFileName(part.Key) || slices.ContainsFunc(roots, hasSpringField))
+		(springFileName.MatchString(part.Key) || slices.ContainsFunc(roots, hasSpringField))
 	return f, nil
 }
 
@@ -76,14 +79,10 @@ func parseRoots(text string, format document.Format) ([]*node, error) {
 func (f *nestedFile) wantedRoots(patch *node) ([]*node, error) {
 	// For JSON, the result is that of a node's PATCH, except for the removal of an absent field.
 	if f.format == document.JSON {
+		f.warnOfDottedNames(f.roots[0], patch)
 		patch = withoutAbsentRemovals(f.roots[0], patch)
 		if patch == nil {
 			return f.roots, nil
-		}
-		for _, member := range patch.entries {
-			if f.roots[0].member(member.name) == nil {
-				f.warnIfLooksLikePath(f.roots[0], member.name)
-			}
 		}
 		return []*node{mergePatch(f.roots[0], patch)}, nil
 	}
@@ -285,10 +284,26 @@ func (f *nestedFile) pathOfNewField(root *node, c change) ([]string, error) {
 	return path, nil
 }
 
+// warnOfDottedNames warns of the names in a patch of JSON that seem to mean a nested field.
+func (f *nestedFile) warnOfDottedNames(root, patch *node) {
+	for _, member := range patch.entries {
+		switch {
+		case patch.kind != kindObject || root.member(member.name) != nil:
+		case !onlyRemoves(member.value):
+			f.warnIfLooksLikePath(root, member.name)
+		case len(findDotted(root, member.name)) > 0:
+			f.warnings = append(f.warnings, fmt.Sprintf(
+				`the field %q is nested, so it stays; remove a nested field as in {"db":{"pool":null}}`, member.name))
+		}
+	}
+}
+
 // warnIfLooksLikePath warns of a new top-level field such as "db.pool", which probably means the field pool of db. It
-// accepts such a name in a Spring file, and in a file that has dotted names already.
+// accepts such a name in a Spring file, and in a file that has dotted names already and no object db.
 func (f *nestedFile) warnIfLooksLikePath(root *node, name string) {
-	if strings.Contains(name, ".") && !f.isSpring && len(f.dottedNames(root)) == 0 {
+	first, _, hasDot := strings.Cut(name, ".")
+	namesObject := root.member(first) != nil && root.member(first).kind == kindObject
+	if hasDot && !f.isSpring && (namesObject || len(f.dottedNames(root)) == 0) {
 		f.warnings = append(f.warnings, fmt.Sprintf(
 			`the new field %q has a dot in its name, and is not nested; write a nested field as in {"db":{"pool":16}}`,
 			name))

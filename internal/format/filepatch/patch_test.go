@@ -289,7 +289,9 @@ func TestApplyWarnsOfADottedNameInEveryNestedFormat(t *testing.T) {
 		want             int
 	}{
 		{jsonKey, `{"db":{"pool":8}}`, `{"db.pool":32}`, 1},
-		{jsonKey, `{"db":{"pool":8}}`, `{"db.pool":null}`, 0},
+		{jsonKey, `{"db":{"pool":8}}`, `{"db.pool":null}`, 1},
+		{jsonKey, `{"db":{"pool":8}}`, `{"db.size":null}`, 0},
+		{jsonKey, `{"db":{"pool":8},"log.level":1}`, `{"db.pool":32}`, 1},
 		{jsonKey, `{"db":{"pool":8}}`, `{"db":{"example.com":1}}`, 0},
 		{jsonKey, `{"editor.tabSize":2}`, `{"editor.wrap":true}`, 0},
 		{yamlKey, "db: {pool: 8}\n", `{"db.size":32}`, 1},

@@ -10,12 +10,6 @@ const (
 	OnPlatform      = ActivatePrefix + "on-cloud-platform"
 )
 
-// IsFileName reports whether a key is named like Spring Boot's YAML and properties files, as application-prod.yaml is.
-func IsFileName(key string) bool {
-	name := key[strings.LastIndex(key, "/")+1:]
-	return strings.HasPrefix(name, "application") || strings.HasPrefix(name, "bootstrap")
-}
-
 // IsCondition reports whether a scalar or a list with this flat name can make Spring Boot skip its document.
 func IsCondition(name string) bool {
 	isLegacy := withoutIndex(name) == LegacyOnProfile

@@ -66,7 +66,12 @@
 // leader counts its own entries, and a candidate its own vote, only after Saved. A late report
 // about overwritten entries therefore can't count for the entries that replaced them.
 //
-// The driver saves its own snapshots outside the Writes. Such a snapshot must wait until Durable has reached its index.
+// Whatever else the driver stores must not get ahead of the hard state:
+//
+//   - Its own snapshot waits until Durable has reached the snapshot's index. Compaction follows the snapshot.
+//   - A received snapshot has no effect until a Write installs it, together with its term.
+//   - The record of the log's end (State.Watermark) follows the Write that it describes, and repeats its term and vote.
+//   - A fork backup assumes no hard state, because no member starts from it. It must precede ForkBackupSaved.
 //
 // # Guarantees
 //

@@ -60,6 +60,14 @@ func TestForkProofs(t *testing.T) {
 	}
 }
 
+// A member that has only voted in a later term has helped no later leader to commit.
+func TestVerdictFromTermOfLastEntryNeedsNoConfirmation(t *testing.T) {
+	r := followerWithLog(t, 2, 10, 8)
+	r.becomeFollower(3, NoMember)
+	r.Step(heartbeat(2, historyAt(HistoryForked, 8, 2)))
+	wantParked(t, r, ParkForked)
+}
+
 func TestForkProofInCompactedLog(t *testing.T) {
 	for term, want := range map[Term]ParkCause{1: ParkNone, 2: ParkNone, 3: ParkForked} {
 		r := followerWithLog(t, 2, 10, 8)

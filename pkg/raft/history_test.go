@@ -182,7 +182,8 @@ func TestForkRepairUsesCommitIndexOfFirstReply(t *testing.T) {
 	}
 }
 
-// Member 3 has acknowledged entry 7, and then accepts a late verdict. Its repair takes it back to entry 6.
+// Member 3 has acknowledged entry 7, and then accepts a wrong verdict. Its repair takes it back to entry 6. The
+// acknowledgement arrives both before and after the member's report of its fork.
 func TestForkRepairVoidsAcknowledgements(t *testing.T) {
 	r := checkingLeader(t)
 	proposeCommand(r)
@@ -192,6 +193,7 @@ func TestForkRepairVoidsAcknowledgements(t *testing.T) {
 	acknowledgement.LogIndex = 7
 	r.Step(acknowledgement)
 	r.Step(forkedReply(r, 0))
+	r.Step(acknowledgement)
 	r.Saved(write.ID)
 	if got := r.Status().Committed; got != 6 {
 		t.Errorf("commit index = %d, want 6", got)

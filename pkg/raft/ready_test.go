@@ -184,3 +184,21 @@ func TestReadyFailsIfEntriesForFollowerAreUnreadable(t *testing.T) {
 		t.Errorf("Ready() = messages %+v, %v; want none and %v", ready.Messages, err, reader.err)
 	}
 }
+
+func TestDurableAfterRestart(t *testing.T) {
+	r := newFollower(t)
+	r.Step(Message{Kind: KindHeartbeat, From: 2, To: 1, Term: 1})
+	if got := r.Durable(); got != 1 {
+		t.Errorf("Durable() = %d while a new term is unsaved, want the commit index of the start, 1", got)
+	}
+	r, err := New(r.config, State{
+		HardState: HardState{Term: 1, Commit: 1}, Last: 2, Terms: []TermRun{{}, {Term: 1, First: 2}},
+		Memberships: r.memberships,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := r.Durable(); got != 2 {
+		t.Errorf("Durable() = %d in the stored term, want the last index, 2", got)
+	}
+}

@@ -102,6 +102,17 @@ func TestSnapshotWaitsForTerm(t *testing.T) {
 	f.wantSnapshot(true, "once term 3 is durable")
 }
 
+func TestSnapshotWaitsBeyondWriteOfEarlierTerm(t *testing.T) {
+	f := newSlowFollower(t)
+	f.handle(replica.Received{Message: raft.Message{Kind: raft.KindHeartbeat, From: 3, To: 1, Term: 2}})
+	f.hearOfCommit(3)
+	f.askForSnapshot()
+	f.finishWrite()
+	f.wantSnapshot(false, "with term 2 durable")
+	f.finishWrite()
+	f.wantSnapshot(true, "once term 3 is durable")
+}
+
 // The term rises during every Write, so the current term is never durable.
 func TestSnapshotProceedsWhileTermKeepsRising(t *testing.T) {
 	f := newSlowFollower(t)

@@ -30,7 +30,7 @@
 //
 // Right after a release, add it to release.All and record it with its own programs:
 //
-//	go test ./test/compat -short -record 0.10.0
+//	go test ./test/compat -short -record 0.11.0
 //
 // Clusters of mixed versions are tested in test/e2e/process/upgrade_test.go.
 package compat

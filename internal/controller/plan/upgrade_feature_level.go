@@ -12,7 +12,7 @@ import (
 // 0.2.0 supports feature levels up to 4. With a store at level 5, such a member keeps running, but serves nothing.
 
 // releaseLevels maps the minor version of each earlier 0.x release to its highest feature level.
-var releaseLevels = map[uint]uint64{1: 1, 2: 4, 3: 5, 4: 6, 5: 7, 6: 8, 7: 8, 8: 8, 9: 8, 10: 9}
+var releaseLevels = map[uint]uint64{1: 1, 2: 4, 3: 5, 4: 6, 5: 7, 6: 8, 7: 8, 8: 8, 9: 8, 10: 9, 11: 9}
 
 // storeLevel returns the store's feature level, or 0 if it is unknown.
 func storeLevel(o *Observed, plan Plan) uint64 {

@@ -32,8 +32,9 @@ var (
 	V080  = Release{"0.8.0", "9282f4e1e532a1b1b46bdb5ed741ee64b24a00a2", 8}
 	V090  = Release{"0.9.0", "6b7dcd9b7a483cb874cc70a475b8476fe52c5e75", 8}
 	V0100 = Release{"0.10.0", "39d7f3fe39f4df9da9c45395b1d70a65e8cd7b33", 9}
+	V0110 = Release{"0.11.0", "41ff4234dfc8971c240e8265de212ba6849db9d8", 9}
 	// All lists them, oldest first.
-	All = []Release{V010, V020, V030, V040, V050, V060, V070, V080, V090, V0100}
+	All = []Release{V010, V020, V030, V040, V050, V060, V070, V080, V090, V0100, V0110}
 )
 
 // Last returns the newest release.

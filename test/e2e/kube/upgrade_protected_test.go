@@ -29,6 +29,10 @@ func (s *suite) goBackTo0100(t *testing.T) {
 	s.goBackAfterOpenBake(t, releases.V0100)
 }
 
+func (s *suite) goBackTo0110(t *testing.T) {
+	s.goBackAfterOpenBake(t, releases.V0110)
+}
+
 // goBackAfterOpenBake upgrades while a protected Deployment bakes, and goes back. It uses the release's command line
 // throughout.
 func (s *suite) goBackAfterOpenBake(t *testing.T, from releases.Release) {

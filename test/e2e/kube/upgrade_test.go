@@ -65,6 +65,12 @@ var upgradeRows = []row{{
 }, {
 	name: "go back to 0.10.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo0100,
 	expected: "An open bake ends after the upgrade. `helm rollback` restarts no application. No read or write fails.",
+}, {
+	name: "upgrade from 0.11.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom0110,
+	expected: "No application restarts. A running rollout completes with old and new agents and an export. No read or write fails.",
+}, {
+	name: "go back to 0.11.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo0110,
+	expected: "An open bake ends after the upgrade. `helm rollback` restarts no application. No read or write fails.",
 }}
 
 // highestLevel is the highest feature level of the work tree's node.
@@ -143,6 +149,10 @@ func (s *suite) upgradeFrom090(t *testing.T) {
 
 func (s *suite) upgradeFrom0100(t *testing.T) {
 	s.upgradeDuringRollout(t, releases.V0100)
+}
+
+func (s *suite) upgradeFrom0110(t *testing.T) {
+	s.upgradeDuringRollout(t, releases.V0110)
 }
 
 func (s *suite) goBackTo050(t *testing.T) {

@@ -166,9 +166,16 @@ func lastExit(status *corev1.ContainerStatus) string {
 	text := fmt.Sprintf(" (last: %s, exit code %d)", ended.Reason, ended.ExitCode)
 	if message := terminationMessage(ended); message != "" {
 		text += ": " + message
+		if resources.ReportsUnwritableVolume(message) {
+			text += ". " + unwritableVolumeRemedy
+		}
 	}
 	return text
 }
+
+// unwritableVolumeRemedy follows the error of a node that may not write its volume.
+const unwritableVolumeRemedy = "The member may not write its volume. Use a StorageClass that applies fsGroup, " +
+	"or give the volume's files to the pod's user, 65532 by default. See docs/troubleshooting.md#a-member-may-not-write-its-volume"
 
 // terminationMessage returns the node's final error: the lines that start with "node: ". It skips
 // the log lines before them, whose timestamps differ at each exit. If the program couldn't start at

@@ -49,6 +49,9 @@ func TestMessagesNameMemberAndRemedy(t *testing.T) {
 		"a node that says why it ends": {func(w *world) {
 			w.crashWithMessage("cfg-1", "Error", "time=10:00 level=INFO msg=starting\nnode: the log is damaged\nnode: move it away\n")
 		}, v1.ConditionMembersReady, []string{"pod cfg-1 is crash-looping (last: Error, exit code 1): the log is damaged; move it away"}},
+		"a volume that the node may not write": {func(w *world) {
+			w.crashWithMessage("cfg-1", "Error", "node: open /var/lib/conclave/lock: permission denied\n")
+		}, v1.ConditionMembersReady, []string{"permission denied. The member may not write its volume", "fsGroup"}},
 		"an image without the program": {func(w *world) {
 			w.crashWithMessage("cfg-1", "StartError", `exec: "/node": no such file`)
 		},

@@ -260,6 +260,11 @@ func configVolume(in Input) corev1.Volume {
 // MentionsConfigFile reports whether a node's error names a file of configVolume.
 func MentionsConfigFile(message string) bool { return strings.Contains(message, configDir+"/") }
 
+// ReportsUnwritableVolume reports whether a node's error says that it lacks a permission in its data directory.
+func ReportsUnwritableVolume(message string) bool {
+	return strings.Contains(message, dataDir) && strings.Contains(message, "permission denied")
+}
+
 func secretFile(name, key, path string) corev1.VolumeProjection {
 	return corev1.VolumeProjection{Secret: &corev1.SecretProjection{
 		LocalObjectReference: corev1.LocalObjectReference{Name: name}, Items: []corev1.KeyToPath{{Key: key, Path: path}},

@@ -77,3 +77,27 @@ func (s *suite) offerVolumes(t *testing.T, namespace, cluster string, images ...
 		}
 	})
 }
+
+// useUnwritableVolume gives a member's volume to root, as storage does that ignores fsGroup. It then follows the
+// remedy in the status.
+func (s *suite) useUnwritableVolume(t *testing.T) {
+	p := s.newFixture(t, "unwritable")
+	sample, err := os.ReadFile("../../../config/samples/raftcluster.yaml")
+	p.must(err)
+	p.create(p.edit(string(sample), "replicas: 3", "replicas: 1"))
+	p.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
+	volume := p.ctl("get", "pvc/data-cfg-0", "--output=jsonpath={.spec.volumeName}")
+	onNode := p.ctl("get", "pv/"+volume, "--output=jsonpath={.spec.hostPath.path}")
+	folder := filepath.Join(os.Getenv("CONCLAVE_KUBE_LOGS"), "..", "volumes", filepath.Base(onNode))
+
+	s.run(t, "chown", "-R", "0:0", folder)
+	s.run(t, "chmod", "750", folder)
+	p.ctl("delete", "pod/cfg-0")
+	status := p.awaitReason(v1.ConditionMembersReady, v1.ReasonCrashLooping, "#a-member-may-not-write-its-volume")
+	t.Log(status.Conditions)
+
+	s.run(t, "chown", "-R", "65532:65532", folder)
+	p.ctl("delete", "pod/cfg-0")
+	p.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
+	p.ctl("delete", "raftcluster", sampleCluster)
+}

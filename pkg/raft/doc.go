@@ -3,6 +3,9 @@
 // clock and does no I/O, and the driver supplies its randomness. The same inputs therefore
 // give the same outputs, byte for byte.
 //
+// The exported names keep working in later releases, but the package is built for Conclave's
+// node. The API for programs that use Conclave is pkg/client.
+//
 // It follows Ongaro and Ousterhout, "In Search of an Understandable Consensus
 // Algorithm" (extended version, 2014, "the paper"), and Ongaro's dissertation
 // "Consensus: Bridging Theory and Practice" (2014, "the thesis"). Comments name the

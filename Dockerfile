@@ -6,6 +6,8 @@
 #   docker build --target source   --tag conclave:dev --build-arg VERSION="$(tools/version.sh)" .
 #   docker build --target prebuilt --tag conclave:dev .     (after make build)
 #
+# `make image` builds the same image without Docker, in tools/image. Change both together.
+#
 # There is no entrypoint: manifests say which program they mean, with
 # command: ["/node"] or ["/operator"].
 

@@ -2,6 +2,7 @@
 
 VERSION ?= $(shell tools/version.sh)
 TOOL    := go tool -modfile=tools/go.mod
+LINK     = -ldflags '-s -w -X main.version=$(VERSION)'
 GOFMT    = $(shell go env GOROOT)/bin/gofmt
 
 # Programs, tests and linters use the same build settings, so they share the build cache.
@@ -12,18 +13,37 @@ export GOFLAGS     := -trimpath $(filter-out -trimpath,$(shell go env GOFLAGS))
 help:
 	@awk -F ':.*## ' '/^[a-z0-9.-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-.PHONY: build run demo image
+.PHONY: build run demo
 build: bin/node bin/operator bin/conclave bin/kubectl-conclave ## build node, operator and conclave into bin/
 bin/node bin/operator bin/conclave: bin/%: FORCE
-	go build -ldflags '-s -w -X main.version=$(VERSION)' -o $@ ./cmd/$*
+	go build $(LINK) -o $@ ./cmd/$*
 bin/kubectl-conclave: bin/conclave
 	ln -sf conclave $@
 run: bin/node ## run a local three-node cluster in the foreground, with its data in data/
 	bin/node dev --dir data
 demo: bin/node bin/conclave ## roll out a good and a bad change to ten programs on this machine (about a minute)
 	test/e2e/rollout-demo.sh
-image: build ## build the container image into bin/conclave.tar
-	test/e2e/image.sh conclave:$(VERSION) bin/conclave.tar
+
+# IMAGE names the image, as NAME or NAME:TAG. The default tag is VERSION.
+IMAGE  ?= conclave:$(VERSION)
+TAGGED  = $(if $(findstring :,$(notdir $(IMAGE))),$(IMAGE),$(IMAGE):$(VERSION))
+# ARCHS lists the architectures of a pushed image, and ARCH is the architecture of an archive.
+ARCHS  ?= amd64 arm64
+ARCH   ?= $(shell go env GOARCH)
+.PHONY: image image-push deploy
+bin/imagetool: FORCE
+	go -C tools build -o ../$@ ./image
+# The image's digest must depend only on the source, VERSION and the version of Go, so this ignores the user's settings.
+bin/linux-%: FORCE
+	GOOS=linux GOARCH=$* GOAMD64=v1 GOARM64=v8.0 GOFLAGS='-trimpath -buildvcs=false' \
+		go build $(LINK) -o $@/ ./cmd/node ./cmd/operator ./cmd/conclave
+image: bin/imagetool bin/linux-$(ARCH) ## build the container image into bin/conclave.tar; IMAGE=NAME:TAG ARCH=arm64
+	bin/imagetool save '$(VERSION)' '$(TAGGED)' bin/conclave.tar bin/linux-$(ARCH)
+# With DIGEST_FILE, the digest goes to that file.
+image-push: bin/imagetool $(addprefix bin/linux-,$(ARCHS)) ## push the image, and print its digest; IMAGE=REGISTRY/NAME
+	bin/imagetool push '$(VERSION)' '$(TAGGED)' $(addprefix bin/linux-,$(ARCHS)) $(if $(DIGEST_FILE),>'$(DIGEST_FILE)')
+deploy: ## push the image, and install or upgrade the operator; IMAGE=REGISTRY/NAME HELM_FLAGS='--values FILE'
+	@IMAGE='$(TAGGED)' VERSION='$(VERSION)' tools/deploy.sh $(HELM_FLAGS)
 
 .PHONY: fmt fmt-check tidy-check vet vet-darwin lint arch vulncheck
 fmt: ## format all Go source
@@ -39,6 +59,7 @@ vet-darwin:
 	GOOS=darwin GOARCH=arm64 go vet ./...
 lint:
 	$(TOOL) golangci-lint run --allow-parallel-runners
+	go -C tools tool golangci-lint run --allow-parallel-runners
 arch:
 	go test ./test/arch
 # govulncheck is pinned here, so that it doesn't change the versions in tools/go.mod. It needs the network.
@@ -108,7 +129,6 @@ fresh:
 # install.yaml writes the file INSTALL, which installs IMAGE (NAME:TAG). It takes Helm from HELM or the PATH,
 # or builds it with test/kube. SET holds chart values, as for Helm's --set.
 INSTALL ?= bin/install.yaml
-IMAGE   ?= conclave:$(VERSION)
 .PHONY: install.yaml
 install.yaml: $(if $(HELM)$(shell command -v helm),,bin/kube) ## write the operator as plain manifests; IMAGE=NAME:TAG SET=KEY=VALUE,...
 	@image='$(IMAGE)'; case "$${image##*/}" in *@*) false;; *:*);; *) false;; esac || { echo "IMAGE=$$image: want NAME:TAG" >&2; exit 1; }; \
@@ -119,16 +139,21 @@ install.yaml: $(if $(HELM)$(shell command -v helm),,bin/kube) ## write the opera
 			--set-string "image.repository=$${image%:*},image.tag=$${image##*:}"; } > '$(INSTALL)' || { rm -f '$(INSTALL)'; exit 1; }
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
-.PHONY: dist image-push
-dist: build ## build a release into dist/; VERSION=v1.2.3 IMAGE=NAME:TAG
+.PHONY: dist publish
+dist: bin/imagetool bin/linux-$(ARCH) ## build a release into dist/; VERSION=v1.2.3 IMAGE=NAME:TAG
 	rm -rf dist
-	$(MAKE) install.yaml INSTALL=dist/install.yaml
-	$(MAKE) install.yaml INSTALL=dist/install-trials.yaml SET=rbac.restartWorkloads=true
+	$(MAKE) install.yaml IMAGE='$(TAGGED)' INSTALL=dist/install.yaml
+	$(MAKE) install.yaml IMAGE='$(TAGGED)' INSTALL=dist/install-trials.yaml SET=rbac.restartWorkloads=true
 	HELM=$${HELM:-$$(command -v helm || echo "$$(bin/kube env HELM)")} \
-		DIST=dist VERSION='$(VERSION)' IMAGE='$(IMAGE)' PLATFORMS='$(PLATFORMS)' tools/dist.sh archives chart schemas readers image checksums
-# The release workflow calls this. The Dockerfile cross-compiles, so it needs no emulator.
-image-push:
-	docker buildx build --platform linux/amd64,linux/arm64 --target source --build-arg VERSION='$(VERSION)' --tag '$(IMAGE)' --push .
+		DIST=dist VERSION='$(VERSION)' IMAGE='$(TAGGED)' PLATFORMS='$(PLATFORMS)' ARCH='$(ARCH)' \
+		tools/dist.sh archives chart schemas readers image checksums
+
+# cosign and syft come from conda-forge if micromamba is installed, and otherwise from the PATH.
+SIGNING_TOOLS := $(if $(shell command -v micromamba),bin/signing-tools)
+bin/signing-tools:
+	micromamba create --yes --quiet --prefix $(CURDIR)/$@ --channel conda-forge cosign=3.0.4 syft=1.44.0
+publish: $(SIGNING_TOOLS) ## build a release, push its image and chart, and sign both; IMAGE=REGISTRY/NAME COSIGN_KEY=FILE
+	@PATH="$(CURDIR)/bin/signing-tools/bin:$$PATH" IMAGE='$(TAGGED)' VERSION='$(VERSION)' ARCHS='$(ARCHS)' tools/publish.sh
 
 # Consul and Traefik come from the PATH, or from conda-forge if micromamba is installed.
 CONSUL_TOOLS := $(if $(shell command -v micromamba),bin/consul-tools)

@@ -3,7 +3,7 @@
 # STRICT=1 makes every skip a failure.
 
 # Debian packages that the tiers above make test need. .ci/run installs them. gcc is for the race detector,
-# openssl for docs/operate/tls.md, buildah for the image, the mkfs tools for power cuts, and the rest for test/kube.
+# openssl for docs/operate/tls.md, buildah for the Dockerfile, the mkfs tools for power cuts, and the rest for test/kube.
 PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs runc iproute2 nftables util-linux mount procps strace
 # Third-party programs that tests run. Each is listed only if it isn't installed.
 PACKAGES += $(shell command -v node >/dev/null || echo nodejs; command -v javac >/dev/null || echo default-jdk-headless)
@@ -49,7 +49,7 @@ test: bin/runner ## run the short tests; needs only Go
 ci: bin/runner ## also run the linters, and test races, the console, faults and Kubernetes (Linux, root, Debian packages)
 	@$(PHASES) test $(LINTERS) ci-race ci-packages ci-process ci-console ci-kube
 
-AREAS := raft store node client operator race process gray consul console kube demos
+AREAS := raft store node client operator race process gray consul console kube oldest demos
 AREA  ?= $(AREAS)
 areas:
 	@printf '%s\n' $(AREAS)
@@ -97,6 +97,7 @@ PROCESS_PACKAGES := ./test/e2e/process ./test/e2e/consul
 # Modules with tests besides the main one. test/arch checks that none is missing.
 KUBE_MODULE  := test/kube
 BENCH_MODULE := test/bench
+TOOLS_MODULE := tools
 
 # with-assets starts a command that needs an API server, kubectl and Helm. A given KUBEBUILDER_ASSETS is used as it is.
 ifdef KUBE
@@ -165,6 +166,7 @@ ci-race: bin/runner
 	@export CONCLAVE_TIER=short; $(call race,-short -timeout 20m,$(CI_RACE))
 ci-packages: bin/runner $(KUBE)
 	@$(with-assets) CONCLAVE_TIER=ci $(GOTEST) -timeout 30m -- $(call packages-except,$(PROCESS_PACKAGES) ./test/e2e/kube)
+	@cd $(TOOLS_MODULE) && $(GOTEST) -- ./...
 	@cd $(KUBE_MODULE) && $(if $(KUBE),$(GOTEST) -- ./...,$(call skip,$(KUBE_MODULE): needs Linux))
 ci-process: bin/runner
 	@export CONCLAVE_TIER=ci; $(call processes,-timeout 20m -parallel 4,$(PROCESS_PACKAGES))
@@ -233,8 +235,23 @@ long-console: $(CONSOLE_TOOLS)
 release-console: $(CONSOLE_TOOLS)
 	@$(call console,$(CONSOLE_FILES))
 release-kube: export FAILURES = test/e2e/kube/results.md
-$(call in-both,kube): build bin/writer $(KUBE)
+$(call in-both,kube): build bin/writer $(KUBE) $(SIGNING_TOOLS)
 	test/e2e/kube.sh
+# The oldest Kubernetes that the chart allows. test/dist compares this version with the chart's.
+OLDEST_KUBERNETES := 1.32
+OLDEST_PROGRAMS   := bin/kubernetes-$(OLDEST_KUBERNETES)
+OLDEST_ROWS       := follow the README|upgrade from 0.11.0|restore from a volume claim
+$(OLDEST_PROGRAMS):
+	micromamba create --yes --quiet --prefix $(CURDIR)/$@ --channel conda-forge \
+		$(foreach part,server node client,kubernetes-$(part)=$(OLDEST_KUBERNETES))
+ifneq ($(shell command -v micromamba),)
+# The cluster's name is unused, so that kube.sh starts its own Kubernetes instead of using that of make kube-up.
+$(call in-both,oldest): build bin/writer $(KUBE) $(OLDEST_PROGRAMS)
+	CONCLAVE_KUBE_NAME=oldest CONCLAVE_KUBE_PROGRAMS=$(CURDIR)/$(OLDEST_PROGRAMS)/bin test/e2e/kube.sh '$(OLDEST_ROWS)'
+else
+$(call in-both,oldest):
+	@$(call skip,Kubernetes $(OLDEST_KUBERNETES): needs micromamba)
+endif
 $(call in-both,demos): $(KUBE) site-test
 	test/e2e/check-demo.sh demo
 	test/e2e/check-demo.sh kube-demo

@@ -6,7 +6,7 @@
 #   chart      the packaged chart, with IMAGE as its default image; needs HELM
 #   schemas    a JSON Schema of each resource, as KIND_v1.json
 #   readers    the Python and Node.js readers as packages; needs pip and npm
-#   image      the image of the programs in bin; needs Linux and buildah
+#   image      the image of the programs in bin/linux-ARCH; needs bin/imagetool
 #   checksums  SHA256SUMS of everything in DIST
 set -eu
 cd "$(dirname "$0")/.."
@@ -70,12 +70,7 @@ readers() {
 }
 
 image() {
-	if [ "$(uname -s)" != Linux ] || ! command -v buildah >/dev/null; then
-		echo "SKIPPED: the image needs Linux and buildah. Build it with: docker build --build-arg VERSION=$VERSION --tag $IMAGE ."
-		[ "${STRICT:-}" != 1 ]
-		return
-	fi
-	test/e2e/image.sh "$IMAGE" "$DIST/conclave-$VERSION-image-$(go env GOARCH).tar"
+	bin/imagetool save "$VERSION" "$IMAGE" "$DIST/conclave-$VERSION-image-$ARCH.tar" "bin/linux-$ARCH"
 }
 
 checksums() {

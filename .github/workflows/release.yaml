@@ -14,13 +14,12 @@ defaults:
     shell: bash
 
 jobs:
-  dist:
-    runs-on: ubuntu-24.04 # It has Helm and buildah.
+  # The tests have their own job, so that they run without the permissions to publish and to sign.
+  test:
+    runs-on: ubuntu-24.04
     timeout-minutes: 90
     permissions:
       contents: read
-    outputs:
-      image: ${{ steps.name.outputs.image }}
     steps:
       - uses: actions/checkout@v7
         with:
@@ -30,53 +29,37 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache: false # A release takes nothing from other runs.
-      - id: name
-        name: Name the image, in lower case
-        run: echo "image=ghcr.io/${GITHUB_REPOSITORY,,}:$VERSION" >> "$GITHUB_OUTPUT"
       - run: STRICT=1 make test lint fresh
-      - run: make dist
-        env:
-          IMAGE: ${{ steps.name.outputs.image }}
-      - uses: actions/upload-artifact@v7
-        with:
-          name: dist
-          path: dist
-          if-no-files-found: error
 
-  image:
-    needs: dist
-    runs-on: ubuntu-24.04
-    timeout-minutes: 45
+  # A maintainer adds the changelog's text to the draft release, and publishes it.
+  publish:
+    needs: test
+    runs-on: ubuntu-24.04 # It has Helm, gh, pip and npm.
+    timeout-minutes: 90
     permissions:
-      contents: read
+      contents: write
       packages: write
+      id-token: write # cosign signs with the workflow's identity.
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: docker/setup-buildx-action@v4
+      - uses: actions/setup-go@v7
+        with:
+          go-version: "1.26"
+          check-latest: true
+          cache: false
+      # The Makefile takes cosign and syft from conda-forge.
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
       - uses: docker/login-action@v4
         with:
           registry: ghcr.io
           username: ${{ github.actor }}
           password: ${{ github.token }}
-      - run: make image-push
+      - run: make publish IMAGE="ghcr.io/${GITHUB_REPOSITORY,,}" # An image's name must be in lower case.
         env:
-          IMAGE: ${{ needs.dist.outputs.image }}
-
-  # A maintainer adds the changelog's text to the draft, and publishes it.
-  draft:
-    needs: [dist, image]
-    runs-on: ubuntu-24.04
-    timeout-minutes: 15
-    permissions:
-      contents: write
-    steps:
-      - uses: actions/download-artifact@v8
-        with:
-          name: dist
-          path: dist
-      - run: gh release create "$VERSION" --draft --verify-tag --title "$VERSION" --notes "" dist/*
-        env:
+          COSIGN_YES: "true"
           GH_REPO: ${{ github.repository }}
           GH_TOKEN: ${{ github.token }}

@@ -2,7 +2,8 @@
 # spec.image.reference.
 image:
   repository: conclave
-  # Defaults to the chart's appVersion. A digest overrides the tag.
+  # The tag defaults to the chart's appVersion. TAG@sha256:... pins it to one image.
+  # A digest overrides the tag.
   tag: ""
   digest: ""
   pullPolicy: IfNotPresent

@@ -87,7 +87,7 @@ func TestEveryTestThatAPageNamesExists(t *testing.T) {
 
 // TestEveryPageInstallsAsTheReadmeDoes extends the tests that run the README's command to its copies.
 func TestEveryPageInstallsAsTheReadmeDoes(t *testing.T) {
-	install := regexp.MustCompile(`(?m)^helm upgrade --install (?:.*\\\n)*.*`)
+	install := regexp.MustCompile(`(?m)^make deploy \S*`)
 	want, copies := install.FindString(readPage(t, "README.md")), 0
 	for path, text := range pages(t) {
 		for _, command := range install.FindAllString(text, -1) {

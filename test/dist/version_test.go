@@ -23,7 +23,7 @@ func TestVersionOfAWorkTree(t *testing.T) {
 	run(t, dir, "git", "init", "--quiet")
 	run(t, dir, "git", "add", ".")
 	run(t, dir, "git", "-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "--message", "first")
-	commit := run(t, dir, "git", "rev-parse", "--short", "HEAD")
+	commit := run(t, dir, "git", "rev-parse", "--short=8", "HEAD")
 	checkOutput(t, "1.2.3-g"+commit, dir, script)
 
 	run(t, dir, "sed", "-i", "$a # edited", "charts/conclave/Chart.yaml")

@@ -13,7 +13,7 @@ show() { # prints a command, then runs it where the cluster is reachable
 	bin/kube exec -- "$@"
 }
 
-# The nodes reach no registry, so these commands replace the README's installation.
+# These commands replace the README's installation, which also compiles for a second architecture.
 test/e2e/image.sh "$image" bin/conclave.tar
 bin/kube load "$image" bin/conclave.tar
 show helm upgrade --install conclave charts/conclave --namespace conclave-system --create-namespace \
@@ -21,7 +21,7 @@ show helm upgrade --install conclave charts/conclave --namespace conclave-system
 show kubectl apply -f config/samples/quickstart.yaml
 show kubectl wait --for=condition=Ready raftcluster/cfg --timeout=3m
 
-# For the same reason, this machine's shell stands in for the sample's image.
+# The nodes reach no public registry, so this machine's shell stands in for the sample's image.
 bin/kube image conclave-shell:demo $(image_files sh cat sleep)
 rm -rf $work
 mkdir $work

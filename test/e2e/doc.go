@@ -8,5 +8,5 @@
 //
 // demo.sh runs the Kubernetes tutorial, and rollout-demo.sh shows rollouts on this machine.
 // check-demo.sh checks what each prints. image.sh builds the image from the programs in bin,
-// and source-image.sh builds and runs the README's image.
+// and source-image.sh builds and runs the Dockerfile's image.
 package e2e

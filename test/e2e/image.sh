@@ -1,16 +1,9 @@
 #!/bin/sh
-# image.sh NAME:TAG FILE builds the image of the Dockerfile from the programs in
-# bin and writes it to FILE as an archive that container engines and nodes load.
-# It needs buildah, no engine, and no network; nothing of it stays on the machine.
+# image.sh NAME:TAG FILE packs the programs in bin as `make image` does, and writes the archive to FILE.
+# Unlike that target, it doesn't build the programs again, so a test can choose their version.
 set -eu
 cd "$(dirname "$0")/../.."
 name=$1 file=$2
 
-store=$(mktemp -d)
-# The vfs driver makes each layer's folder read-only, and only root can empty such a folder.
-trap 'chmod -R u+rwX "$store"; rm -rf "$store"' EXIT
-build() { buildah --root "$store/root" --runroot "$store/run" --storage-driver vfs "$@"; }
-
-rm -f "$file"
-build build --quiet --isolation chroot --pull-never --target prebuilt --build-arg VERSION="${name##*:}" --tag "$name" . >/dev/null
-build push --quiet "$name" "docker-archive:$file:$name"
+make --silent bin/imagetool
+bin/imagetool save "${name##*:}" "$name" "$file" bin

@@ -29,7 +29,8 @@ releases='
 0.7.0=a00e0cf9d9816e44eb02d94619b7e36f06883bfc
 0.8.0=9282f4e1e532a1b1b46bdb5ed741ee64b24a00a2
 0.9.0=6b7dcd9b7a483cb874cc70a475b8476fe52c5e75
-0.10.0=39d7f3fe39f4df9da9c45395b1d70a65e8cd7b33'
+0.10.0=39d7f3fe39f4df9da9c45395b1d70a65e8cd7b33
+0.11.0=41ff4234dfc8971c240e8265de212ba6849db9d8'
 cache=${CONCLAVE_KUBE_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/conclave-kube}
 release_cache=$cache/releases
 # The row "compare with Reloader" runs this version.
@@ -87,6 +88,14 @@ load_images() {
 	# The samples' applications need curl and a shell.
 	bin/kube image conclave-curl:e2e $shell
 	export CONCLAVE_IMAGE=conclave:e2e CONCLAVE_WRITER_IMAGE=conclave-writer:e2e
+}
+
+# prepare_make_rows builds what the rows that run make deploy or make publish would otherwise download.
+prepare_make_rows() {
+	is_selected "follow the README" || is_selected "deploy from a private registry" ||
+		is_selected "publish, verify and install a release" || return 0
+	make --silent bin/imagetool bin/linux-amd64 bin/linux-arm64
+	export PATH="$root/bin/signing-tools/bin:$PATH"
 }
 
 # package_chart lets the test install the chart as a release packages it.
@@ -183,6 +192,7 @@ HELM=$(bin/kube env HELM)
 export HELM
 shell=$(image_files sh curl cat sleep)
 load_images
+prepare_make_rows
 package_chart
 if [ -n "$rows" ] || [ "${CONCLAVE_TIER:-}" = release ]; then prepare_release_rows; fi
 run_test "$root/bin/kube" exec --

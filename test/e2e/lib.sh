@@ -17,8 +17,6 @@ kube_lacks() {
 		return 1
 	elif ! report=$(bin/kube doctor 2>&1); then
 		echo "$report" | sed 's/^kube: //' | paste -s -d ';' -
-	elif ! command -v buildah >/dev/null; then
-		echo "needs buildah, which builds the image (Debian: buildah)"
 	fi
 }
 

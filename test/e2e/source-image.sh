@@ -1,5 +1,5 @@
 #!/bin/sh
-# source-image.sh runs the README's `docker build` with buildah, and then the image's programs.
+# source-image.sh runs the `docker build` in the Dockerfile's comment with buildah, and then the image's programs.
 # It reaches no registry: the base image is made from this machine's Go, and reads this machine's Go caches.
 # The nodes listen on loopback, at SOURCE_IMAGE_PORT and the 22 ports after it.
 set -eu
@@ -51,9 +51,9 @@ make_base_image() {
 	build commit --quiet --rm "$container" "docker.io/library/$base" >/dev/null
 }
 
-build_as_the_readme_says() {
-	arguments=$(sed -n 's/^docker build //p' README.md)
-	[ -n "$arguments" ] || fail "README.md has no docker build"
+build_from_source() {
+	arguments=$(sed -n 's/^#  *docker build \(--target source .*\)/\1/p' Dockerfile)
+	[ -n "$arguments" ] || fail "the Dockerfile shows no docker build from source"
 	eval "set -- $arguments"
 	go mod download # The build gets its modules from this machine's cache.
 	build build --isolation chroot --pull-never --iidfile "$work/image" \
@@ -72,7 +72,10 @@ in_image() {
 check_programs() {
 	files=$(ls -A "$tree" | paste -s -d ' ' -)
 	[ "$files" = "conclave node operator" ] || fail "the image holds '$files', want its three programs"
+	built=bin/linux-$(go env GOARCH)
+	make --silent "$built"
 	for program in $files; do
+		cmp "$tree/$program" "$built/$program" || fail "/$program differs from the program of make image"
 		version=$(in_image "/$program" --version)
 		echo "/$program --version: $version"
 		echo "$version" | grep -qF "$(tools/version.sh)" || fail "/$program doesn't name the work tree's version"
@@ -96,7 +99,7 @@ check_cluster() {
 }
 
 make_base_image
-build_as_the_readme_says
+build_from_source
 check_programs
 check_cluster
 echo "The image from source runs: three nodes stored a key and returned it."

@@ -1,10 +1,7 @@
 package kube
 
 import (
-	"context"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"reflect"
 	"regexp"
 	"strings"
@@ -14,63 +11,35 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// readmeTimeout covers the three waits in the README's commands.
-const readmeTimeout = 8 * time.Minute
-
-// readmeCommands returns the README's sh block that starts with Helm.
+// readmeCommands returns the README's commands for Kubernetes.
 func readmeCommands(t *testing.T) string {
 	t.Helper()
-	page, err := os.ReadFile("../../../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	block := regexp.MustCompile("(?s)```sh\n(helm .*?)```").FindSubmatch(page)
-	if block == nil {
-		t.Fatal("README.md has no sh block that starts with helm")
-	}
-	return string(block[1])
+	return shellBlock(t, "README.md", "make deploy") + shellBlock(t, "README.md", "kubectl apply")
 }
 
-// followReadme runs the README's commands with only the names of images and the namespace replaced.
+// followReadme runs the README's commands with only the registry, the client's image and the namespace replaced.
 // It leaves a Kubernetes without the operator, as it found it.
 func (s *suite) followReadme(t *testing.T) {
-	p := s.newFixture(t, "readme")
-	name, tag, _ := splitImage(s.image) // newSuite has checked it.
-	commands := p.edit(readmeCommands(t), "=registry.example/conclave", "="+name, "image.tag=dev", "image.tag="+tag)
-	commands = p.edit(commands, "default", p.namespace)
+	p := s.newUser(t, "readme")
+	commands := p.edit(readmeCommands(t), "registry.example", openRegistry, "default", p.namespace)
 	// Before the pod is deleted, it also tries to write.
 	write := "kubectl exec client -- curl -sS -w ' HTTP %{http_code}' -X PUT -d stranger http://cfg:8400/v1/kv/"
 	commands = p.edit(commands, "kubectl delete pod", write+p.namespace+"/demo/greeting\nkubectl delete pod")
-	if s.ownKube {
-		commands = p.edit(commands, "curlimages/curl:8.17.0", "conclave-curl:e2e")
-		p.enforceNetworkPolicies()
-	}
+	commands = p.edit(commands, "curlimages/curl:8.17.0", "conclave-curl:e2e")
+	p.enforceNetworkPolicies()
 
-	// The commands name no namespace, so they get a kubeconfig whose default is a new one.
-	s.run(t, "kubectl", "create", "namespace", p.namespace)
-	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
-	p.must(os.WriteFile(kubeconfig, []byte(s.run(t, "kubectl", "config", "view", "--minify", "--flatten")), 0o600))
-	s.run(t, "kubectl", "--kubeconfig", kubeconfig, "config", "set-context", "--current", "--namespace", p.namespace)
-
-	ctx, cancel := context.WithTimeout(t.Context(), readmeTimeout)
-	defer cancel()
-	shell := exec.CommandContext(ctx, "sh", "-ec", commands)
-	shell.Dir = "../../.."
-	shell.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig)
-	shell.WaitDelay = time.Second
 	began := time.Now()
-	output, err := shell.CombinedOutput()
-	t.Logf("the README's commands print:\n%s", output)
-	p.must(err)
-	s.recordMeasurement("README: helm -> read from a pod", time.Since(began))
+	output := p.mustRun(checkout, commands)
+	s.recordMeasurement("README: make deploy -> read from a pod", time.Since(began))
 
-	if !strings.Contains(string(output), "\nHello\n") {
+	p.expectPulledByDigest(openRegistry)
+	if !strings.Contains(output, "\nHello\n") {
 		t.Error("curl didn't print Hello")
 	}
-	if !strings.Contains(string(output), "\nWelcome\n") {
+	if !strings.Contains(output, "\nWelcome\n") {
 		t.Error("curl didn't print the changed value Welcome")
 	}
-	if !strings.Contains(string(output), " HTTP 401") {
+	if !strings.Contains(output, " HTTP 401") {
 		t.Error("the pod's write wasn't refused with 401")
 	}
 	if got := p.ctl("get", "statefulset/cfg",
@@ -80,12 +49,8 @@ func (s *suite) followReadme(t *testing.T) {
 	if got := p.ctl("get", "service/cfg-peers", "--output=jsonpath={.spec.clusterIP}"); got != "None" {
 		t.Errorf("the Service cfg-peers has the address %q, but should be headless", got)
 	}
-	if s.ownKube {
-		p.expectOtherNamespaceBlocked()
-	}
-	p.ctl("delete", "configset", "demo")
-	p.ctl("delete", "raftcluster", sampleCluster)
-	s.uninstallChart(t)
+	p.expectOtherNamespaceBlocked()
+	p.removeInstallation()
 }
 
 // TestTheReadmeShowsTheSampleCluster lets the README share what the tests prove about the sample, such as its memory.

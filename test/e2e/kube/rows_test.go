@@ -52,6 +52,8 @@ var rows = slices.Concat(
 	pacingRows,
 	[]row{
 		{name: "follow the README", tier: tier.CI, needs: nothing, run: (*suite).followReadme},
+		{name: "deploy from a private registry", tier: tier.Long, needs: nothing, run: (*suite).deployFromPrivateRegistry},
+		{name: "publish, verify and install a release", tier: tier.Long, needs: nothing, run: (*suite).publishRelease},
 		{name: "install the chart", tier: tier.Long, needs: nothing, run: (*suite).installChart},
 		{name: "test the chart", tier: tier.Long, needs: anOperator, run: (*suite).testChart},
 		{name: "form a cluster of three", tier: tier.CI, needs: anOperator, run: (*suite).formCluster},
@@ -75,6 +77,10 @@ var rows = slices.Concat(
 		},
 		{name: "refuse an invalid resource", tier: tier.Long, needs: aCluster, run: (*suite).refuseInvalid},
 		{name: "name an image that doesn't exist", tier: tier.Release, needs: anOperator, run: (*suite).nameMissingImage},
+		{
+			name: "use a volume that a member may not write", tier: tier.Long,
+			needs: anOperator | nodeControl, run: (*suite).useUnwritableVolume,
+		},
 		{
 			name:  "delete the cluster and take its volumes up again",
 			tier:  tier.Long,

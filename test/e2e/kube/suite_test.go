@@ -39,6 +39,8 @@ const (
 	// variableKube is set by `kube exec` of test/kube. It means that the command
 	// kube is in the PATH and can cut nodes off.
 	variableKube = "CONCLAVE_KUBE_NAME"
+	// variableKubeCA is also set by `kube exec`. It names the CA of that Kubernetes' registries.
+	variableKubeCA = "CONCLAVE_KUBE_CA"
 )
 
 // Names in Kubernetes. The Helm release has the name of the chart.

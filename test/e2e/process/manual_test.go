@@ -89,19 +89,21 @@ kill $(jobs -p); wait`
 
 // readmeBlocks returns the README's sh blocks by their first word. Each has a test:
 //
-//	make, curl  TestTheReadmeRunsOnThisMachine
-//	docker      test/e2e/source-image.sh
-//	helm        the row "follow the README" of TestKube
+//	make run, curl        TestTheReadmeRunsOnThisMachine
+//	make deploy, kubectl  the row "follow the README" of TestKube
 func readmeBlocks(t *testing.T) map[string]string {
 	t.Helper()
 	blocks := make(map[string]string)
 	var words []string
 	for _, block := range shellExamples(t, "../../../README.md") {
 		word, _, _ := strings.Cut(block, " ")
+		if strings.HasPrefix(block, "make deploy ") {
+			word = "make deploy"
+		}
 		blocks[word] = block
 		words = append(words, word)
 	}
-	if tested := []string{"make", "curl", "docker", "helm"}; !slices.Equal(words, tested) {
+	if tested := []string{"make", "curl", "make deploy", "kubectl"}; !slices.Equal(words, tested) {
 		t.Fatalf("the README's sh blocks start with %q, but tests run those with %q", words, tested)
 	}
 	return blocks

@@ -1,0 +1,34 @@
+# Functions that deploy.sh and publish.sh share.
+
+fail() {
+	echo "$*" >&2
+	exit 1
+}
+
+# need PROGRAM... ends the script unless all programs are installed.
+need() {
+	for program; do
+		command -v "$program" >/dev/null || fail "This command needs $program. Install it, or add it to the PATH."
+	done
+}
+
+# need_registry ends the script unless IMAGE starts with a registry's host. As for Docker, a host has a dot or a port,
+# or is localhost.
+need_registry() {
+	case $IMAGE in
+	*@*) fail "IMAGE=$IMAGE has a digest. Give a name, with or without a tag." ;;
+	localhost/* | *[.:]*/*) ;;
+	*) fail "IMAGE=$IMAGE names no registry. Give one that you may push to, as in IMAGE=registry.example/conclave or IMAGE=docker.io/USER/conclave." ;;
+	esac
+}
+
+# push_image builds and pushes IMAGE, and sets the variable digest.
+push_image() {
+	digest_file=$(mktemp)
+	make --silent --no-print-directory image-push IMAGE="$IMAGE" VERSION="$VERSION" DIGEST_FILE="$digest_file" || {
+		rm -f "$digest_file"
+		exit 1
+	}
+	digest=$(cat "$digest_file")
+	rm -f "$digest_file"
+}

@@ -182,6 +182,7 @@ lacks=$(kube_lacks)
 [ -z "$lacks" ] || skip "end-to-end on Kubernetes" "$lacks"
 command -v curl >/dev/null || skip "end-to-end on Kubernetes" "needs curl (Debian: curl)"
 build_test
+prepare_make_rows
 
 if [ -z "$rows" ] || ! bin/kube exec -- true 2>/dev/null; then
 	own_cluster=e$(($$ % 1000000)) # Several may run at a time.
@@ -192,7 +193,6 @@ HELM=$(bin/kube env HELM)
 export HELM
 shell=$(image_files sh curl cat sleep)
 load_images
-prepare_make_rows
 package_chart
 if [ -n "$rows" ] || [ "${CONCLAVE_TIER:-}" = release ]; then prepare_release_rows; fi
 run_test "$root/bin/kube" exec --

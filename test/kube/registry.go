@@ -27,6 +27,10 @@ func (c *cluster) serveRegistry(address string) error {
 		handler = requireLogin(handler)
 	}
 	server := &http.Server{Addr: address, Handler: handler, ReadHeaderTimeout: time.Minute}
+	// The handler reads one upload at a time. With HTTP/2, the waiting uploads would fill the connection's window,
+	// and block the upload that it reads.
+	server.Protocols = new(http.Protocols)
+	server.Protocols.SetHTTP1(true)
 	return server.ListenAndServeTLS(c.path("pki", "api.crt"), c.path("pki", "api.key"))
 }
 

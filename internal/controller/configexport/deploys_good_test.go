@@ -137,7 +137,7 @@ func (r *deployRun) deleteNamedPod() bool {
 	pod := r.objects["Pod/"+command[1]].(*corev1.Pod)
 	set := r.objects["StatefulSet/"+pod.Labels["app"]].(*appsv1.StatefulSet)
 	isOutdated := pod.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision
-	kubernetesWaits := isOutdated && !isReady(pod) && set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement
+	kubernetesWaits := isOutdated && !isReady(pod) // It has left the pod alone for lastDeployLimit.
 	if !isRunning(pod) || !kubernetesWaits {
 		r.failUnlessRare("promise 3: a person must delete a pod for no reason: %s", r.verdict().Message)
 	}

@@ -145,11 +145,11 @@ func (f *Facts) Adopts() bool {
 	return f.HasOlderPods || isRestored
 }
 
-// HasAbandonedCandidate reports whether an adopted copy has content that neither a deploy nor the channel explains,
-// although the channel has kept an earlier release. The export's predecessor was then deleted during an update, as by
-// a rename that was reversed.
+// HasAbandonedCandidate reports whether a new export finds content in its copy that neither a deploy nor the channel
+// explains, although the channel has kept an earlier release. Its predecessor was then deleted during an update, as by
+// a rename that was reversed. A release that comes after the adoption may be an untried first release.
 func (f *Facts) HasAbandonedCandidate() bool {
-	hasEarlierRelease := f.Stable != f.Empty && !f.stableEqualsOriginal()
+	hasEarlierRelease := !f.Export.Status.AdoptsCopy && f.Stable != f.Empty && !f.stableEqualsOriginal()
 	return f.Adopts() && f.HasWorkloadOwner && f.hasUnknownContent() && hasEarlierRelease
 }
 

@@ -381,7 +381,8 @@ func TestDecideOutdatedPodsOfStatefulSet(t *testing.T) {
 		{"only one pod goes", steps{remaining(hangsFrom(-5), hangsFrom(-5)), until(5)}, "stuck=[old0]"},
 		{"none while another stops", steps{replacing, remaining(hangsFrom(-5)), until(5)}, "stuck=[]"},
 		{"none while another starts", steps{updated(readyFrom(9)), remaining(hangsFrom(-5)), until(8)}, "stuck=[]"},
-		{"the next once that works", steps{updated(readyFrom(9)), remaining(hangsFrom(-5)), until(9)}, "stuck=[old0]"},
+		{"none beside a blocked new pod", steps{updated(lacking(Node)), remaining(hangsFrom(-5)), until(90)}, "stuck=[]"},
+		{"the next once that is steady", steps{updated(readyFrom(9)), remaining(hangsFrom(-5)), until(19)}, "stuck=[old0]"},
 	})
 }
 

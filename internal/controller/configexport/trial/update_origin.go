@@ -25,13 +25,13 @@ func (d *decider) hadRecentLapse(p *Pod) bool {
 	return p.WasReady || (p.Ready && gotReadyLate && d.now.Sub(p.Since) <= d.offer.bake)
 }
 
-// wasSteady reports whether w's pods are known to have stayed ready before the update.
-func (d *decider) wasSteady(w *Workload) bool {
+// hadLapseBefore reports whether w's pods are known to have lost their readiness before the update too.
+func (d *decider) hadLapseBefore(w *Workload) bool {
 	origin := d.originOf(w)
-	return origin != nil && !origin.HadLapse
+	return origin != nil && origin.HadLapse
 }
 
-// originOf returns w's origin, or nil. Operators up to 0.10.0 record no origin.
+// originOf returns w's origin, or nil. Operators up to 0.10.0 record no origin, and an older CRD drops it.
 func (d *decider) originOf(w *Workload) *v1.ExportOrigin {
 	origins := d.state.attempt.origins
 	i := slices.IndexFunc(origins, func(origin v1.ExportOrigin) bool { return origin.Workload == w.String() })

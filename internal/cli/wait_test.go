@@ -29,6 +29,9 @@ func TestWaitFollowsInitialKeys(t *testing.T) {
 			`"conditions": [{"type": "Reconciling", "reason": %q, "message": %[4]q}]}}`, generation, value, observed, reason)
 	}
 	stale := set(2, 1, "x", "Delivered")
+	importing := func(reply, channel string) string {
+		return strings.Replace(reply, `"data"`, `"imports": [{"channel": "`+channel+`", "keys": ["k"]}], "data"`, 1)
+	}
 	for _, c := range []struct {
 		replies []string
 		status  int
@@ -38,6 +41,8 @@ func TestWaitFollowsInitialKeys(t *testing.T) {
 		{[]string{stale, stale, set(2, 2, "x", "ContentRejected")}, exitWithdrawn, "ContentRejected"},
 		{[]string{stale, set(3, 3, "reverted", "Delivered")}, exitWithdrawn, "Newer keys"},
 		{[]string{stale, set(3, 3, "x", "Delivered")}, exitOK, "Delivered"},
+		{[]string{importing(stale, "a"), importing(set(3, 3, "x", "Delivered"), "b")}, exitWithdrawn, "Newer keys"},
+		{[]string{importing(stale, "a"), importing(set(3, 3, "x", "Delivered"), "a")}, exitOK, "Delivered"},
 		{[]string{stale, "cut off", set(2, 2, "x", "Delivered")}, exitOK, "will keep trying"},
 		{[]string{stale, set(2, 2, "x", "Baking"), set(2, 2, "x", "ContentRejected")}, exitWithdrawn, "Baking"},
 		{[]string{set(2, 2, "x", "KeysRefused")}, exitFailure, "KeysRefused"},

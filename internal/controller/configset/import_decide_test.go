@@ -41,7 +41,7 @@ func ready(reason string) importEdit { return func(o *importObserved) { o.ready 
 // was sets the last state, of a candidate that was taken some time ago.
 func was(state v1.ImportState, ago time.Duration) importEdit {
 	return func(o *importObserved) {
-		o.last = v1.ImportStatus{State: state, Rollout: 7, TakenTime: &metav1.Time{Time: o.now.Add(-ago)}}
+		o.last.State, o.last.Rollout, o.last.TakenTime = state, 7, &metav1.Time{Time: o.now.Add(-ago)}
 	}
 }
 
@@ -52,7 +52,12 @@ func candidateFails(reason string) importEdit {
 func stableFails(o *importObserved) {
 	stableChanged(o)
 	o.stable.failure = configsync.Reasonf(v1.ReasonForbidden, "no rule")
+	if o.own.isImportPending {
+		o.older.name = "own-r1"
+	}
 }
+
+func newSource(o *importObserved) { o.last.Release = "" }
 
 func TestDecideImport(t *testing.T) {
 	type given = []importEdit
@@ -110,10 +115,13 @@ func TestDecideImport(t *testing.T) {
 		{"a withdrawal at the source", given{hasCandidate, accepted}, "write v1", ""},
 		{"also while the team's keys fail", given{hasCandidate, accepted, ready(v1.ReasonDataInvalid)}, "write v1", ""},
 		{"but not in a pause", given{hasCandidate, accepted, ready(v1.ReasonSyncPaused)}, "Behind applying behind", ""},
-		{"no half of a refused commit", given{stableChanged, ready(v1.ReasonDataInvalid)}, "Behind applying behind", ""},
+		{"no half of a refused commit", given{newSource, stableChanged, ready(v1.ReasonDataInvalid)},
+			"Behind applying behind", "lack the source's stable release v1"},
+		{"the source is lost in a trial", given{trying, importPending, stableFails}, "write own-r1", ""},
+		{"a pending stable release stays", given{importPending, stableFails}, "Failed applying failed", ""},
 	} {
 		o := &importObserved{
-			last:      v1.ImportStatus{State: v1.ImportCurrent},
+			last:      v1.ImportStatus{State: v1.ImportCurrent, Release: "v0"},
 			offer:     offer{etag: "stable", timeout: 5 * time.Minute},
 			stable:    sourceRelease{name: "v1", etag: "stable", isStored: true},
 			candidate: sourceRelease{name: "v2", etag: "candidate"},

@@ -93,12 +93,32 @@ func (o *observed) findPending(
 				return err
 			case slices.Contains(keys, difference.Key):
 				p.isImportPending = true
+				p.olderRelease = status.Stable
 			default:
 				p.areOthersPending = true
 			}
 		}
 	}
 	return nil
+}
+
+// readOlder reads the imported keys from a release of an own channel. It omits the keys that the release lacks.
+func (o *observed) readOlder(
+	ctx context.Context, s *configsync.Store, name string, keys []string,
+) (sourceRelease, error) {
+	older := sourceRelease{name: name, message: "returned to release " + name + ", because the import's source fails"}
+	for _, key := range keys {
+		entry, err := s.Get(ctx, s.Namespace, key, store.ReadOptions{Release: name})
+		if errors.Is(err, store.CodeNotFound) {
+			continue
+		}
+		if err != nil {
+			return older, err
+		}
+		older.puts = append(older.puts, store.Operation{Op: store.OpPut, Key: key, Value: entry.Value, Type: entry.Type})
+	}
+	older.isStored = len(o.changedBy(older.puts)) == 0
+	return older, nil
 }
 
 // hasGivenUp reports whether a channel has withdrawn the current keys for good, and blames them. An inconclusive

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"path"
 	"slices"
 
@@ -35,7 +36,8 @@ func (o *observed) readRelease(
 	var sensitive store.Sensitive
 	doc, err := s.Render(store.WithSensitive(ctx, &sensitive), spec.Namespace, options)
 	if err == nil {
-		release.name = doc.Release
+		release.name = cmp.Or(doc.Release, options.Release)
+		release.message = fmt.Sprintf("imported release %s of %s", release.name, sourceName(spec.Namespace, spec.Channel))
 		release.etag = doc.ETag
 		err = o.refuseChain(spec, doc.Layers)
 	}
@@ -105,8 +107,8 @@ func (o *observed) putsOf(spec v1.Import, doc *store.Document) (puts []store.Ope
 // changedBy returns the puts that would change a stored key.
 func (o *observed) changedBy(puts []store.Operation) []store.Operation {
 	return slices.DeleteFunc(slices.Clone(puts), func(put store.Operation) bool {
-		stored := o.declared[put.Key]
-		return o.revisions[put.Key] != 0 && stored.Type == put.Type && bytes.Equal(stored.Value, put.Value)
+		stored, exists := o.storedImports[put.Key]
+		return exists && stored.Type == put.Type && bytes.Equal(stored.Value, put.Value)
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	dto "github.com/prometheus/client_model/go"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/conclave-dev/conclave/internal/controller/configset"
 	"github.com/conclave-dev/conclave/pkg/access"
@@ -83,6 +84,7 @@ func TestImportRefusesChainsLeaksAndLargeFiles(t *testing.T) {
 	sensitive := &access.Document{Rules: []access.Rule{rule}, Sensitive: []string{"kafka/prod/"}}
 	_, err = s.store.PutAccess(t.Context(), s.pay, sensitive, store.AccessOptions{})
 	must(t, err)
+	s.awaitImport(cart, "state:Failed", "under no sensitive prefix")
 	leak := s.await(s.service(s.shop, "leak", ""), "ImportMissing",
 		`key "leak/base/kafka.yaml" is under no sensitive prefix`)
 	_, err = s.store.PutAccess(t.Context(), s.shop, &access.Document{Sensitive: []string{"leak/"}}, store.AccessOptions{})
@@ -150,4 +152,52 @@ func TestImportedValueBreaksOneService(t *testing.T) {
 	eventually(t, "[cart=accepted/current]", s.importers)
 	s.remove(cart)
 	eventually(t, "[cart=leaving/]", s.importers)
+}
+
+func TestImportGivesUpACandidateThatItCannotFollow(t *testing.T) {
+	tier.Long(t)
+	s := newImportFixture(t)
+	cart := s.service(s.shop, "cart", "")
+	s.await(s.ownChannel(s.shop, "cart", "silence: 10s, bake: 1h"), "Synced")
+	s.runProgram(s.shop, "cart", func(string) {})
+	s.awaitImport(cart, "state:Current")
+
+	s.shareMode("v2")
+	s.awaitImport(cart, "state:Trying")
+	s.await(s.set(s.shop, "cart", "prefix: cart/, "+s.importing("kafka", "kafka.yaml, typo.yaml")), "ImportMissing")
+	s.shareMode("v1")
+	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1")
+
+	s.service(s.shop, "cart", "")
+	s.shareMode("v3")
+	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v3")
+	s.awaitImport(cart, "state:Trying")
+	s.letImport()
+	s.awaitImport(cart, "state:Failed")
+	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1")
+}
+
+func TestImportCanSatisfyANewSchema(t *testing.T) {
+	tier.Long(t)
+	s := newImportFixture(t)
+	s.letImport(s.home, s.shop)
+	requiring := func(channel, field string) *unstructured.Unstructured {
+		return s.set(s.home, "cart", fmt.Sprintf("prefix: cart/, schemas: {base/: '%s'}, %s",
+			requires(field), s.importing(channel, "kafka.yaml")))
+	}
+	s.awaitImport(requiring("kafka", "mode"), "state:Current")
+	cart := s.await(requiring("kafka", "tls"), "SchemaViolation")
+
+	// Another service gives the verdict, and the platform's pipeline learns of the one that gave none.
+	s.awaitImport(s.service(s.shop, "mail", ""), "state:Current")
+	s.await(s.ownChannel(s.shop, "mail", fastPolicy), "Synced")
+	s.runProgram(s.shop, "mail", func(string) {})
+	s.share("prod/kafka.yaml: '{mode: v1, tls: a}'")
+	s.wait("kafka", 0, "without some importers, such as configset:"+s.home+"/cart,")
+	s.await(cart, "Synced")
+
+	// One commit may change both the source and the schema.
+	s.set(s.pay, "other", "prefix: kafka2/, data: {prod/kafka.yaml: '{mode: v1, tls: a, port: 1}'}")
+	s.await(s.apply(s.pay, s.manifest("ConfigChannel", "other", "prefix: kafka2/, layers: [kafka2/prod/]")), "Synced")
+	s.awaitImport(s.await(requiring("other", "port"), "Synced"), "channel:other", "state:Current")
 }

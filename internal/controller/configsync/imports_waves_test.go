@@ -69,7 +69,7 @@ func (w *waves) delivered() map[string]int {
 func (w *waves) within(what, want string, got func() any) {
 	w.t.Helper()
 	began := time.Now()
-	harness.AwaitWithin(w.t, what, 10*time.Minute, func() error {
+	harness.AwaitWithin(w.t, what, 5*time.Minute, func() error {
 		if text := fmt.Sprint(got()); text != want {
 			time.Sleep(500 * time.Millisecond)
 			return fmt.Errorf("got %s, want %s", text, want)

@@ -126,7 +126,8 @@ var importerRules = []rule{
 		s.run(8 * time.Minute)
 		s.expect("step 2: configset:shop/s2 to report again; see whether the operator runs")
 		s.run(2 * time.Second)
-		s.expect("step 2: a reader of other that works; if it has none any more, promote the rollout")
+		s.expect("step 2: a reader of other that works; configset:shop/s2 can't try it now; " +
+			"to see why, run kubectl -n shop describe configset s2; if that lasts, promote the rollout")
 		s.finish()
 	}, everyStepPassed + "; dropped after 10m0s without a working reader: other"},
 	{"a stable release that doesn't render for an importer starts no rescue", func(s *scenario) {

@@ -61,6 +61,9 @@ type tally struct {
 	deleted int
 	// silentOperator is an export or importer that has stopped reporting, or nil.
 	silentOperator *reader
+	// skippedImporter is an importer without which the rollout goes on, or nil. It is the first by name, so that the
+	// status doesn't change with each report.
+	skippedImporter *reader
 
 	// fromRescued is the evidence from readers that work only on the candidate, and fromAccepted the evidence
 	// from the other readers that accept it.
@@ -116,6 +119,9 @@ func (d *decider) count(r *reader, t *tally) {
 	}
 	if r.isOperator() && d.isSilent(r) && r.presence != departed {
 		t.silentOperator = r
+	}
+	if r.isImporter() && r.class == left && (t.skippedImporter == nil || r.name() < t.skippedImporter.name()) {
+		t.skippedImporter = r
 	}
 	if r.isExport() {
 		d.countExport(r, t)

@@ -31,8 +31,15 @@ func (t *tally) missingReaderHint(adviceIfGone string) string {
 		return turnoverHint
 	case t.leftDuringBake == 1 && mayHaveReaders:
 		return oneLeftHint
+	case t.skippedImporter != nil:
+		return t.skippedImporter.skippedHint()
 	}
 	return adviceIfGone
+}
+
+// skippedHint returns the suffix for a wait that only a skipped importer could end.
+func (r *reader) skippedHint() string {
+	return "; " + r.name() + " can't try it now" + r.diagnosisHint() + "; if that lasts, promote the rollout"
 }
 
 // awaitedReader returns the status text for a step in which no reader accepts the candidate.

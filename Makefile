@@ -24,26 +24,26 @@ run: bin/node ## run a local three-node cluster in the foreground, with its data
 demo: bin/node bin/conclave ## roll out a good and a bad change to ten programs on this machine (about a minute)
 	test/e2e/rollout-demo.sh
 
-# IMAGE names the image, as NAME or NAME:TAG. The default tag is VERSION.
+# IMAGE names the image. TAGGED adds VERSION to a name without a tag.
 IMAGE  ?= conclave:$(VERSION)
 TAGGED  = $(if $(findstring :,$(notdir $(IMAGE))),$(IMAGE),$(IMAGE):$(VERSION))
 # ARCHS lists the architectures of a pushed image, and ARCH is the architecture of an archive.
 ARCHS  ?= amd64 arm64
-ARCH   ?= $(shell go env GOARCH)
+ARCH    = $(shell go env GOARCH)
 .PHONY: image image-push deploy
 bin/imagetool: FORCE
-	go -C tools build -o ../$@ ./image
+	GOOS= GOARCH= go -C tools build -o ../$@ ./image
 # The image's digest must depend only on the source, VERSION and the version of Go, so this ignores the user's settings.
 bin/linux-%: FORCE
-	GOOS=linux GOARCH=$* GOAMD64=v1 GOARM64=v8.0 GOFLAGS='-trimpath -buildvcs=false' \
+	GOOS=linux GOARCH=$* GOAMD64=v1 GOARM64=v8.0 GOEXPERIMENT= GOFIPS140=off GOFLAGS='-trimpath -buildvcs=false' \
 		go build $(LINK) -o $@/ ./cmd/node ./cmd/operator ./cmd/conclave
-image: bin/imagetool bin/linux-$(ARCH) ## build the container image into bin/conclave.tar; IMAGE=NAME:TAG ARCH=arm64
+image: build bin/imagetool bin/linux-$(ARCH) ## build the container image into bin/conclave.tar; IMAGE=NAME:TAG ARCH=arm64
 	bin/imagetool save '$(VERSION)' '$(TAGGED)' bin/conclave.tar bin/linux-$(ARCH)
 # With DIGEST_FILE, the digest goes to that file.
 image-push: bin/imagetool $(addprefix bin/linux-,$(ARCHS)) ## push the image, and print its digest; IMAGE=REGISTRY/NAME
 	bin/imagetool push '$(VERSION)' '$(TAGGED)' $(addprefix bin/linux-,$(ARCHS)) $(if $(DIGEST_FILE),>'$(DIGEST_FILE)')
 deploy: ## push the image, and install or upgrade the operator; IMAGE=REGISTRY/NAME HELM_FLAGS='--values FILE'
-	@IMAGE='$(TAGGED)' VERSION='$(VERSION)' tools/deploy.sh $(HELM_FLAGS)
+	@IMAGE='$(TAGGED)' VERSION='$(VERSION)' tools/deploy.sh
 
 .PHONY: fmt fmt-check tidy-check vet vet-darwin lint arch vulncheck
 fmt: ## format all Go source
@@ -140,7 +140,7 @@ install.yaml: $(if $(HELM)$(shell command -v helm),,bin/kube) ## write the opera
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 .PHONY: dist publish
-dist: bin/imagetool bin/linux-$(ARCH) ## build a release into dist/; VERSION=v1.2.3 IMAGE=NAME:TAG
+dist: build bin/imagetool bin/linux-$(ARCH) ## build a release into dist/; VERSION=v1.2.3 IMAGE=NAME:TAG
 	rm -rf dist
 	$(MAKE) install.yaml IMAGE='$(TAGGED)' INSTALL=dist/install.yaml
 	$(MAKE) install.yaml IMAGE='$(TAGGED)' INSTALL=dist/install-trials.yaml SET=rbac.restartWorkloads=true

@@ -1,6 +1,6 @@
 #!/bin/sh
-# deploy.sh [HELM FLAG...] builds and pushes IMAGE (REGISTRY/NAME:TAG), and installs or upgrades the operator with it.
-# `make deploy` calls it. It needs Go, make and Helm, but neither kubectl nor Docker.
+# deploy.sh builds and pushes IMAGE (REGISTRY/NAME:TAG), and installs or upgrades the operator with it. HELM_FLAGS has
+# more flags for `helm upgrade`. `make deploy` calls it. It needs Go, make and Helm, but neither kubectl nor Docker.
 set -eu
 cd "$(dirname "$0")/.."
 . tools/lib.sh
@@ -31,9 +31,19 @@ check_flags() {
 	done
 }
 
+# release_in STATE... prints the release's name if the release is in one of these states.
+release_in() {
+	"$helm" list --namespace "$namespace" --filter "^$release\$" --short "$@" ||
+		fail "Helm can't list the releases in the context $context. Nothing was pushed or installed."
+}
+
+# The flags are only split at spaces. A shell that evaluated them could expand a list such as {a,b}.
+set -f
+set -- ${HELM_FLAGS:-}
 need "$helm"
 need_registry
 check_flags "$@"
+[ -z "${HELM_KUBEAPISERVER:-}" ] || fail "HELM_KUBEAPISERVER would override the context's server. Unset it."
 context=${HELM_KUBECONTEXT:-$(current_context)}
 [ -n "$context" ] || fail "The kubeconfig has no current context. Run kubectl config use-context NAME, or set HELM_KUBECONTEXT."
 # Helm gets the context by its name, because the user may switch to another one during the build.
@@ -41,20 +51,24 @@ export HELM_KUBECONTEXT="$context"
 echo "Deploying to the kubectl context $context, in the namespace $namespace."
 
 # This also finds an unreachable cluster before the build.
-installed=$("$helm" list --namespace "$namespace" --filter "^$release\$" --deployed --failed --pending --short) ||
-	fail "Helm can't list the releases in the context $context. Nothing was pushed or installed."
+pending=$(release_in --pending)
+[ -z "$pending" ] || fail "Another Helm command is changing the release, or was killed. If none runs, undo its change:
+  helm --kube-context $context --namespace $namespace rollback $release
+If it was the first installation, use uninstall instead of rollback."
+installed=$(release_in --deployed --failed)
 if [ -z "$installed" ]; then
 	# Only a first installation gets this value, so that an upgrade doesn't grant a permission that the user has removed.
-	set -- --set rbac.restartWorkloads=true "$@"
+	# It is the first values file, because --set would override the user's files.
+	echo 'rbac: {restartWorkloads: true}' >"$work/values.yaml"
+	set -- --values "$work/values.yaml" "$@"
 fi
 
 echo "Building and pushing $IMAGE. The first build takes some minutes."
 push_image
+echo "Pushed $IMAGE@$digest. Helm now waits for the operator; the nodes must be able to pull that image."
 
 # The digest goes into image.tag. In image.digest, it would override the tag of a later `helm upgrade`.
 "$helm" upgrade --install "$release" charts/conclave --namespace "$namespace" --create-namespace \
-	--reset-then-reuse-values --wait --set-string "image.repository=${IMAGE%:*},image.tag=${IMAGE##*:}@$digest,image.digest=" \
-	"$@" ||
+	--reset-then-reuse-values --wait --set "image.repository=${IMAGE%:*},image.tag=${IMAGE##*:}@$digest,image.digest=" "$@" ||
 	fail "Helm failed. If it waited in vain, see: kubectl --context $context --namespace $namespace describe pods
 A private registry needs pull secrets; see docs/operate/install.md#from-a-private-registry"
-echo "The operator runs $IMAGE@$digest"

@@ -3,7 +3,7 @@
 # runs all of them.
 #
 #   archives   node, conclave and kubectl-conclave for each of PLATFORMS; no node for Windows
-#   chart      the packaged chart, with IMAGE as its default image; needs HELM
+#   chart      the packaged chart, with IMAGE as its default image, pinned to DIGEST if that is set; needs HELM
 #   schemas    a JSON Schema of each resource, as KIND_v1.json
 #   readers    the Python and Node.js readers as packages; needs pip and npm
 #   image      the image of the programs in bin/linux-ARCH; needs bin/imagetool
@@ -36,7 +36,9 @@ archives() {
 
 chart() {
 	cp -R charts/conclave "$work/chart"
-	sed "s|^  repository: conclave\$|  repository: ${IMAGE%:*}|" charts/conclave/values.yaml >"$work/chart/values.yaml"
+	pinned_tag=${DIGEST:+${IMAGE##*:}@$DIGEST}
+	sed -e "s|^  repository: conclave\$|  repository: ${IMAGE%:*}|" -e "s|^  tag: \"\"\$|  tag: \"$pinned_tag\"|" \
+		charts/conclave/values.yaml >"$work/chart/values.yaml"
 	# Helm needs a semantic version. Any other name becomes a pre-release.
 	case ${VERSION#v} in
 	[0-9]*.[0-9]*.[0-9]*) version=${VERSION#v} ;;

@@ -1,4 +1,7 @@
-# Functions that deploy.sh and publish.sh share.
+# Functions that deploy.sh and publish.sh share, and their temporary folder.
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
 
 fail() {
 	echo "$*" >&2
@@ -24,11 +27,6 @@ need_registry() {
 
 # push_image builds and pushes IMAGE, and sets the variable digest.
 push_image() {
-	digest_file=$(mktemp)
-	make --silent --no-print-directory image-push IMAGE="$IMAGE" VERSION="$VERSION" DIGEST_FILE="$digest_file" || {
-		rm -f "$digest_file"
-		exit 1
-	}
-	digest=$(cat "$digest_file")
-	rm -f "$digest_file"
+	make --silent --no-print-directory image-push IMAGE="$IMAGE" VERSION="$VERSION" DIGEST_FILE="$work/digest"
+	digest=$(cat "$work/digest")
 }

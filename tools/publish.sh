@@ -5,15 +5,15 @@
 #   COSIGN_KEY  the private key, as for cosign's --key. No transparency log is contacted then.
 #               Without it, cosign signs keylessly, and Sigstore's public log records the signer and the digests.
 #   GH_REPO     a repository on GitHub, which gets a draft release with the files of dist/; needs gh
-#
-# The chart goes beside the image: for registry.example/team/conclave, to registry.example/team/charts/conclave.
+#   CHARTS      the folder of the chart's repository. For the image registry.example/team/conclave, the default is
+#               registry.example/team/charts. Docker Hub has no such folders, so it needs docker.io/USER.
 set -eu
 cd "$(dirname "$0")/.."
 . tools/lib.sh
 : "${IMAGE:?}" "${VERSION:?}" "${ARCHS:?}"
 helm=${HELM:-helm}
 repository=${IMAGE%:*}
-charts=${repository%/*}/charts
+charts=${CHARTS:-${repository%/*}/charts}
 export SYFT_CHECK_FOR_APP_UPDATE=false
 
 # sign SUBCOMMAND ARGUMENT... runs `cosign sign` or `cosign attest`.
@@ -28,8 +28,9 @@ sign() {
 check_source() {
 	echo "$VERSION" | grep -Eqx 'v[0-9]+\.[0-9]+\.[0-9]+(-(alpha|beta|rc)\.?[0-9]+)?' ||
 		fail "VERSION=$VERSION is no release, such as v1.2.3. Commit your changes, and tag the commit."
+	git tag --points-at HEAD | grep -qxF "$VERSION" || fail "This commit doesn't have the tag $VERSION. Tag it, or check that tag out."
 	changes=$(git status --porcelain)
-	[ -z "$changes" ] || fail "The work tree differs from its commit, so nobody could build this release again. Commit or remove:
+	[ -z "$changes" ] || fail "The work tree differs from its commit, so nobody could build this release again. Publish from a fresh clone.
 $changes"
 }
 
@@ -43,9 +44,11 @@ attach_sboms() {
 	DIST=dist tools/dist.sh checksums
 }
 
-# push_chart pushes the chart of dist/, and sets the variable chart_digest.
+# push_chart pushes the chart, and sets the variable chart_digest. This chart names the image by its digest, so its
+# signature covers what runs. The chart in dist/ names only the tag, because it also serves the image's archive.
 push_chart() {
-	pushed=$("$helm" push "dist/conclave-${VERSION#v}.tgz" "oci://$charts" 2>&1) || fail "$pushed"
+	DIST=$work DIGEST=$digest HELM=$helm tools/dist.sh chart
+	pushed=$("$helm" push "$work/conclave-${VERSION#v}.tgz" "oci://$charts" 2>&1) || fail "$pushed"
 	chart_digest=$(echo "$pushed" | sed -n 's/^Digest: //p')
 	[ -n "$chart_digest" ] || fail "helm push printed no digest, so the chart can't be signed: $pushed"
 }
@@ -53,6 +56,9 @@ push_chart() {
 need "$helm" cosign syft git ${GH_REPO:+gh}
 need_registry
 check_source
+if [ -n "${COSIGN_KEY:-}" ]; then
+	cosign public-key --key "$COSIGN_KEY" >/dev/null || fail "cosign can't read COSIGN_KEY=$COSIGN_KEY. Nothing was pushed."
+fi
 
 # A release must not lack the parts that make dist would skip.
 STRICT=1 make --no-print-directory dist IMAGE="$IMAGE" VERSION="$VERSION"

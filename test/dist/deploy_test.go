@@ -37,6 +37,8 @@ func TestDeployChecksItsInputFirst(t *testing.T) {
 		{"yaml", []string{image, "HELM=no-such-helm"}, "needs no-such-helm"},
 		{"yaml", []string{image, "HELM_FLAGS=--kube-context=other"}, "set HELM_KUBECONTEXT"},
 		{"yaml", []string{image, "HELM_FLAGS=-n other"}, "another namespace"},
+		{"yaml", []string{image, "HELM_KUBEAPISERVER=https://127.0.0.1:1"}, "override the context's server"},
+		{"yaml", []string{image, "HELM=echo"}, "was killed"}, // echo lists a pending release.
 		{"missing:none", []string{image}, "no current context"},
 		{"yaml", []string{image}, "context arn:aws:eks/prod. Nothing was pushed"},
 		{"missing:none:json:yaml", []string{image}, "context staging. Nothing was pushed"},

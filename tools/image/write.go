@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
@@ -30,10 +31,12 @@ func save(version, reference, file, folder string) error {
 
 // push pushes an index with the image of each folder, and returns the index's digest.
 func push(version, reference string, folders []string) (v1.Hash, error) {
-	// Without strict validation, a name without a registry would go to Docker Hub.
-	tag, err := name.NewTag(reference, name.StrictValidation)
+	if !strings.Contains(reference, "/") {
+		return v1.Hash{}, fmt.Errorf("%s names no registry; give one, as in registry.example/conclave", reference)
+	}
+	tag, err := name.NewTag(reference)
 	if err != nil {
-		return v1.Hash{}, fmt.Errorf("%s is not REGISTRY/NAME:TAG, such as registry.example/conclave:dev: %w", reference, err)
+		return v1.Hash{}, fmt.Errorf("%s is not NAME:TAG: %w", reference, err)
 	}
 	index, err := buildIndex(version, folders)
 	if err != nil {
@@ -41,7 +44,7 @@ func push(version, reference string, folders []string) (v1.Hash, error) {
 	}
 	err = remote.WriteIndex(tag, index, remote.WithAuthFromKeychain(authn.DefaultKeychain))
 	if isAccessDenied(err) {
-		return v1.Hash{}, fmt.Errorf("push %s: %w\nLog in as a user who may push there: docker login %s",
+		return v1.Hash{}, fmt.Errorf("push %s: %w\nLog in as a user who may push there: docker login %[3]s\nWithout Docker: helm registry login --registry-config ~/.docker/config.json %[3]s",
 			tag, err, tag.RegistryStr())
 	}
 	if err != nil {

@@ -25,8 +25,8 @@ func (s *suite) deployFromPrivateRegistry(t *testing.T) {
 		t.Fatalf("a refused push has installed %q, want nothing", got)
 	}
 
-	login := base64.StdEncoding.EncodeToString([]byte(registryUser + ":" + registryPassword))
-	u.saveLogins(fmt.Sprintf(`{"auths": {%q: {"auth": %q}}}`, privateRegistry, login))
+	u.mustRun(checkout, fmt.Sprintf("helm registry login --registry-config %s/config.json %s --username %s --password %s",
+		u.dockerConfig, privateRegistry, registryUser, registryPassword))
 	// The suite has created the operator's namespace.
 	const createNamespace = "kubectl create namespace conclave-system\n"
 	u.mustRun(checkout, u.edit(shellBlock(t, installPage, createNamespace), createNamespace, "",
@@ -37,6 +37,9 @@ func (s *suite) deployFromPrivateRegistry(t *testing.T) {
 
 	// The same source has the same digest, so only the changed value changes the operator.
 	image := u.operatorField(".containers[0].image")
+	if got := u.operatorField(".containers[0].args"); !strings.Contains(got, "--restart-workloads") {
+		t.Errorf("a first make deploy gives the operator the arguments %s, want --restart-workloads", got)
+	}
 	u.mustRun(checkout, deploy+" HELM_FLAGS='--set rbac.restartWorkloads=false'")
 	u.mustRun(checkout, deploy)
 	if got := u.operatorField(".containers[0].image"); got != image {
@@ -49,6 +52,15 @@ func (s *suite) deployFromPrivateRegistry(t *testing.T) {
 		t.Errorf("make deploy has turned rbac.restartWorkloads on again: %s", got)
 	}
 	u.removeInstallation()
+
+	// On a first installation, a values file overrides the default of make deploy.
+	values := filepath.Join(t.TempDir(), "values.yaml")
+	u.must(os.WriteFile(values, []byte("{rbac: {restartWorkloads: false}, image: {pullSecrets: [registry]}}"), 0o600))
+	u.mustRun(checkout, deploy+" HELM_FLAGS='--values "+values+"'")
+	if got := u.operatorField(".containers[0].args"); strings.Contains(got, "--restart-workloads") {
+		t.Errorf("make deploy has overridden rbac.restartWorkloads of the values file: %s", got)
+	}
+	u.uninstallChart(t)
 }
 
 // publishRelease publishes the last commit under a tag. A user without the checkout then verifies and installs it.
@@ -69,14 +81,13 @@ func (s *suite) publishRelease(t *testing.T) {
 	publish := fmt.Sprintf("make publish IMAGE=%s/conclave COSIGN_KEY=%s/cosign.key PLATFORMS=linux/%s GH_REPO=",
 		registry, home, runtime.GOARCH)
 	u.mustFail(clone, publish, "tag the commit")
+	u.mustFail(clone, publish+" VERSION=v1.2.3", "doesn't have the tag")
 	u.mustRun(clone, "git tag v1.2.3 && "+publish+" && cd dist && sha256sum --check --quiet SHA256SUMS")
 
 	install := u.edit(shellBlock(t, installPage, "cosign verify"), "registry.example", registry)
 	u.mustRun(home, install)
 	u.readKeyFromPod()
-	if got, want := u.operatorField(".containers[0].image"), registry+"/conclave:v1.2.3"; got != want {
-		t.Errorf("the published chart installs %s, want %s", got, want)
-	}
+	u.expectPulledByDigest(registry)
 	u.expectSBOMs(home, install)
 	u.removeInstallation()
 

@@ -43,15 +43,10 @@ func (s *suite) newUser(t *testing.T, name string) *user {
 	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
 	u.must(os.WriteFile(kubeconfig, []byte(s.run(t, "kubectl", "config", "view", "--minify", "--flatten")), 0o600))
 	s.run(t, "kubectl", "--kubeconfig", kubeconfig, "config", "set-context", "--current", "--namespace", u.namespace)
-	u.saveLogins("{}")
+	u.must(os.WriteFile(filepath.Join(u.dockerConfig, "config.json"), []byte("{}"), 0o600))
 	u.env = append(os.Environ(), "KUBECONFIG="+kubeconfig, "DOCKER_CONFIG="+u.dockerConfig,
 		"SSL_CERT_FILE="+os.Getenv(variableKubeCA), "MAKEFLAGS=", "MAKELEVEL=")
 	return u
-}
-
-// saveLogins writes the file in which docker login saves logins.
-func (u *user) saveLogins(config string) {
-	u.must(os.WriteFile(filepath.Join(u.dockerConfig, "config.json"), []byte(config), 0o600))
 }
 
 // tryScript runs commands in a folder, and returns all that they print.

@@ -56,7 +56,7 @@ func (o *observed) readOwnChannels(
 // readProgress compares the keys at o.revision with the stable releases of the own channels. keys are those of one
 // import.
 func (o *observed) readProgress(
-	ctx context.Context, s *configsync.Store, channels []*v1.ConfigChannel, keys []string,
+	ctx context.Context, cache client.Reader, s *configsync.Store, channels []*v1.ConfigChannel, keys []string,
 ) (ownProgress, error) {
 	p := ownProgress{bakes: totalBakes(channels)}
 	for _, channel := range channels {
@@ -65,7 +65,7 @@ func (o *observed) readProgress(
 			return p, err
 		}
 		if o.hasGivenUp(channel, keys) {
-			p.withdrawal = fmt.Sprintf("ConfigChannel %s: %s", channel.Name, readyMessage(channel))
+			p.withdrawal = o.describeWithdrawal(ctx, cache, channel)
 		}
 	}
 	return p, nil
@@ -131,6 +131,19 @@ func (o *observed) hasGivenUp(channel *v1.ConfigChannel, keys []string) bool {
 	}
 	r := status.Rollout
 	return r.State != string(store.RolloutRunning) && r.Cause != string(store.CauseInconclusive)
+}
+
+// describeWithdrawal says why a channel has withdrawn its last rollout, and how a pod failed. It doesn't quote the
+// channel's Ready message, whose advice is for a team's own change, and is outdated once the import returns.
+func (o *observed) describeWithdrawal(ctx context.Context, cache client.Reader, channel *v1.ConfigChannel) string {
+	r := channel.Status.Rollout
+	text := fmt.Sprintf("Release %s of ConfigChannel %s was %s: %s.", r.Release, channel.Name, r.State, r.Reason)
+	for _, export := range o.readExports(ctx, cache, channel.Name).exports {
+		if tried := export.Status.Rollout; tried != nil && tried.Release == r.Release && tried.Failure != "" {
+			return fmt.Sprintf("%s ConfigExport %s: %s", text, export.Name, tried.Failure)
+		}
+	}
+	return text
 }
 
 // totalBakes returns how long the channels bake a change. They work concurrently, unless one names another in

@@ -48,9 +48,13 @@ func TestSharedValuesPage(t *testing.T) {
 		return objects
 	}
 	s.await(apply(s.pay, manifests[0])[1], "Synced")
-	rules := new(access.Document)
-	must(t, yaml.UnmarshalStrict([]byte(manifests[1]), rules))
-	_, err = s.store.PutAccess(t.Context(), s.pay, rules, store.AccessOptions{})
+	var entries []struct {
+		Name  string
+		Rules []access.Rule
+	}
+	must(t, yaml.UnmarshalStrict([]byte(manifests[1]), &entries))
+	rules := &access.Document{Rules: entries[0].Rules}
+	_, err = s.store.PutAccess(t.Context(), entries[0].Name, rules, store.AccessOptions{})
 	must(t, err)
 	cart := apply(s.shop, manifests[2])[0]
 	s.awaitImport(cart, "state:Current")

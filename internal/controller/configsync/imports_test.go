@@ -59,6 +59,9 @@ func TestImportRefusesBadInput(t *testing.T) {
 		"Synced", "Warning: the import of "+s.pay+"/kafak fails")
 	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1 cart/x=1")
 	eventually(t, "[cart=leaving/]", s.importers)
+	s.ownChannel(s.shop, "cart", fastPolicy)
+	withoutPrefix := strings.Replace(s.importing("kafka", "kafka.yaml"), ", prefix: base/", "", 1)
+	s.await(s.set(s.shop, "cart", "prefix: cart/, data: {prod/x: '1'}, "+withoutPrefix), "Synced", "are in no layer")
 	s.await(s.set(s.shop, "cart", "prefix: cart/, data: {x: '1'}"), "Synced")
 	s.awaitKeys(s.shop, "cart/x=1")
 }
@@ -111,6 +114,7 @@ func TestImportNeedsARule(t *testing.T) {
 	s.awaitBehindMetric("cart", 0)
 	s.shareMode("v2")
 	s.wait("kafka", 8, fmt.Sprintf("kubectl -n %s describe configset cart", s.shop))
+	s.await(s.shareMode("v2"), "KeysWithdrawn", "doesn't retry what an importer has rejected")
 	s.awaitImport(cart, "state:Current", "lastRejection:Release ", "fails a schema of this namespace")
 
 	s.letImport()

@@ -31,6 +31,9 @@ func (p *pod) skip(reason string) {
 const rejectedByS0 = "withdrawn: reader configset:shop/s0 rejected the candidate (check); " +
 	"to see why, run kubectl -n shop describe configset s0"
 
+const silentImporter = " to report again; it has lost its rule, or the operator is down; " +
+	"while the operator runs, this wait ends within 8m0s"
+
 var importerRules = []rule{
 	{"importers get the candidate in waves", func(s *scenario) {
 		s.steps(config.StepOne, 10, 100)
@@ -102,7 +105,7 @@ var importerRules = []rule{
 		s.tick()
 		importers[0].quiet, importers[1].quiet = true, true
 		s.run(9 * time.Minute)
-		s.expect("step 1: configset:shop/s2 to report again; see whether the operator runs")
+		s.expect("step 1: configset:shop/s2" + silentImporter)
 		s.start(importers[1])
 		s.start(importers[0])
 		s.tick()
@@ -124,7 +127,7 @@ var importerRules = []rule{
 		s.untilBake(1)
 		lost.quiet = true
 		s.run(8 * time.Minute)
-		s.expect("step 2: configset:shop/s2 to report again; see whether the operator runs")
+		s.expect("step 2: configset:shop/s2" + silentImporter)
 		s.run(2 * time.Second)
 		s.expect("step 2: a reader of other that works; configset:shop/s2 can't try it now; " +
 			"to see why, run kubectl -n shop describe configset s2; if that lasts, promote the rollout")

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -17,8 +18,13 @@ import (
 
 // blockingSilence describes the silent export, importer, reader group or check that blocks the step, or returns "".
 func (d *decider) blockingSilence() string {
-	if d.all.silentOperator != nil {
-		return d.all.silentOperator.name() + " to report again; see whether the operator runs"
+	switch silent := d.all.silentOperator; {
+	case silent == nil:
+	case silent.isImporter():
+		return fmt.Sprintf("%s to report again; it has lost its rule, or the operator is down; while the operator runs, this wait ends within %v",
+			silent.name(), maxExportSilence)
+	default:
+		return silent.name() + " to report again; see whether the operator runs"
 	}
 	if group := d.groupWithMissingReader(); group != nil {
 		return group.awaitedReader()

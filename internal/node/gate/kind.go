@@ -138,11 +138,11 @@ func (w writtenValue) base() (base document.Part, found bool) {
 
 // newSurroundings returns the surroundings of a write's values. The base of a pair counts only if the request wants
 // field warnings, because finding it takes a listing, which is too costly for every write.
-func (c *Call) newSurroundings(view *config.View, namespace string, lookUp lookUpFunc) *surroundings {
-	s := &surroundings{namespace: namespace, lookUp: lookUp}
+func (c *Call) newSurroundings(view *config.View, namespace string, revision uint64) *surroundings {
+	s := &surroundings{view: view, namespace: namespace, revision: revision}
 	s.bases.Declared = stacksOf(view, namespace)
 	s.bases.Exists = func(key string) bool {
-		_, exists := lookUp(key)
+		_, exists := s.lookUp(key)
 		return exists
 	}
 	if c.request.WantsFieldWarnings {

@@ -31,13 +31,25 @@ type writtenValue struct {
 
 // surroundings has what all values of one write share.
 type surroundings struct {
+	view      *config.View
 	namespace string
-	lookUp    lookUpFunc
+	// revision is the write's. A dry run has the view's revision, and its values in unwritten.
+	revision  uint64
+	unwritten map[string]document.Part
 	bases     layered.BaseFinder
 }
 
-// lookUpFunc returns a key's value after a write.
-type lookUpFunc func(key string) (value document.Part, found bool)
+// lookUp returns a key's value after the write.
+func (s *surroundings) lookUp(key string) (value document.Part, found bool) {
+	if value, found = s.unwritten[key]; found {
+		return value, true
+	}
+	stored, _ := s.view.GetAt(s.namespace, key, s.revision)
+	if stored == nil {
+		return document.Part{}, false
+	}
+	return partOf(stored), true
+}
 
 // warnOfMeaning adds a Conclave-Warning for each probable mistake in a revision's values.
 func (c *Call) warnOfMeaning(revisionNumber uint64) {
@@ -47,32 +59,29 @@ func (c *Call) warnOfMeaning(revisionNumber uint64) {
 		return
 	}
 	var around *surroundings
-	lookUp := func(key string) (document.Part, bool) {
-		other, _ := view.GetAt(around.namespace, key, revisionNumber)
-		if other == nil {
-			return document.Part{}, false
-		}
-		return partOf(other), true
-	}
 	warnings := 0
 	for change := range revision.Changes() {
-		entry := change.Entry
-		if entry.Deleted() {
+		if change.Entry.Deleted() {
 			continue
 		}
 		if around == nil { // A revision changes one namespace.
-			around = c.newSurroundings(view, change.Namespace, lookUp)
+			around = c.newSurroundings(view, change.Namespace, revisionNumber)
 		}
-		old, _ := view.GetAt(change.Namespace, entry.Key, revisionNumber-1) // Pruned history counts as no value.
-		value := writtenValue{Part: partOf(entry), surroundings: around, old: old}
-		for _, mistake := range c.probableMistakes(value) {
-			c.request.ReplyHeader.Add("Conclave-Warning", fmt.Sprintf("key %+.100q %s", entry.Key, mistake))
-			warnings++
-		}
+		warnings += c.warnOfValue(around, partOf(change.Entry))
 		if warnings >= maxWarnings {
 			return
 		}
 	}
+}
+
+// warnOfValue adds a Conclave-Warning for each probable mistake in a written value, and returns their number.
+func (c *Call) warnOfValue(around *surroundings, value document.Part) int {
+	old, _ := around.view.GetAt(around.namespace, value.Key, around.revision-1) // Pruned history counts as no value.
+	mistakes := c.probableMistakes(writtenValue{Part: value, surroundings: around, old: old})
+	for _, mistake := range mistakes {
+		c.request.ReplyHeader.Add("Conclave-Warning", fmt.Sprintf("key %+.100q %s", value.Key, mistake))
+	}
+	return len(mistakes)
 }
 
 // findMistakes adds the warnings of warnOfMeaning to a dry run.
@@ -85,15 +94,8 @@ func (c *Call) findMistakes(view *config.View, txn config.Txn, found *Inspection
 			puts[o.Key] = document.Part{Key: o.Key, MediaType: o.MediaType, Value: o.Value}
 		}
 	}
-	lookUp := func(key string) (document.Part, bool) {
-		value, isWritten := puts[key]
-		stored := view.Get(txn.Namespace, key)
-		if isWritten || stored == nil {
-			return value, isWritten
-		}
-		return partOf(stored), true
-	}
-	around := c.newSurroundings(view, txn.Namespace, lookUp)
+	around := c.newSurroundings(view, txn.Namespace, view.Revision)
+	around.unwritten = puts
 	for _, key := range keys {
 		old := view.Get(txn.Namespace, key)
 		value := writtenValue{Part: puts[key], surroundings: around, old: old}

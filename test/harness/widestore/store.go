@@ -189,7 +189,8 @@ func (s *Store) addChannels(count int) {
 
 func (s *Store) addRules(count int) {
 	var token access.Token
-	s.Token, token = access.NewToken("app", time.Now(), time.Now().AddDate(0, 6, 0))
+	now := time.Now().Truncate(time.Second) // The document must have the same length in every store.
+	s.Token, token = access.NewToken("app", now, now.AddDate(0, 6, 0))
 	s.Send("PUT /v1/access", s.encode(access.Document{
 		Mode: access.Enforced, Tokens: []access.Token{token},
 		Rules: []access.Rule{{Who: []string{"token:app"}, May: access.Rights(), Keys: []string{""}}},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"runtime"
 	"slices"
 	"sync"
 
@@ -27,6 +28,9 @@ type Handler struct {
 	clusterHeader []string
 	// eventCache holds the encoded events that watches share.
 	eventCache *eventCache
+	// encoders limits the streamed listings that encode lines at one moment. Without it, a render would wait for the
+	// CPU behind a time slice of each stream. A stream holds no slot while it waits for its client.
+	encoders chan struct{}
 	// forwardedPolls enforces maxForwardedPolls.
 	forwardedPolls *semaphore.Weighted
 	// originCheck refuses writes from web pages of other origins. Without it, any page that a user visits could send
@@ -59,6 +63,7 @@ func New(o Options) (*Handler, error) {
 		Options:        o,
 		gate:           g,
 		hosts:          newHostAllowlist(o.Hosts),
+		encoders:       make(chan struct{}, (runtime.GOMAXPROCS(0)+1)/2),
 		eventCache:     newEventCache(o.MaxEventBytes),
 		forwardedPolls: semaphore.NewWeighted(maxForwardedPolls),
 		shutdownCtx:    shutdownCtx,

@@ -70,9 +70,11 @@ func (h *Handler) streamKeys(
 	}
 	h.gate.Leave()
 	defer h.gate.Rejoin()
-	lines := newLineWriter(reply)
+	lines := newLineWriter(reply, h.encoders)
+	defer lines.yieldSlot()
 	count := 0
 	for entry := range entries {
+		lines.takeSlot()
 		count++
 		// The status is already sent, so a lost permission or a failed write can only abort the response.
 		if to.call.Recheck() != nil || lines.entry(to.namespace, entry, list.Values) != nil {
@@ -109,12 +111,29 @@ type lineWriter struct {
 	controller *http.ResponseController
 	buffer     *bufio.Writer
 	began      time.Time
+	// encoders is Handler.encoders.
+	encoders chan struct{}
+	hasSlot  bool
 }
 
-func newLineWriter(w http.ResponseWriter) *lineWriter {
-	l := &lineWriter{to: w, controller: http.NewResponseController(w), began: time.Now()}
+func newLineWriter(w http.ResponseWriter, encoders chan struct{}) *lineWriter {
+	l := &lineWriter{to: w, controller: http.NewResponseController(w), began: time.Now(), encoders: encoders}
 	l.buffer = bufio.NewWriterSize(l, streamChunkBytes)
 	return l
+}
+
+func (l *lineWriter) takeSlot() {
+	if !l.hasSlot {
+		l.encoders <- struct{}{}
+		l.hasSlot = true
+	}
+}
+
+func (l *lineWriter) yieldSlot() {
+	if l.hasSlot {
+		<-l.encoders
+		l.hasSlot = false
+	}
 }
 
 // entry writes an entry as one line. A long value is sent in chunks.
@@ -147,6 +166,7 @@ func (l *lineWriter) write(document any) error {
 
 // Write implements io.Writer for the buffer.
 func (l *lineWriter) Write(data []byte) (written int, err error) {
+	l.yieldSlot()
 	for written < len(data) {
 		now := time.Now()
 		if now.Sub(l.began) > maxStreamDuration {

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -194,6 +196,37 @@ func TestAStreamThatIsNotReadIsCutOffWithoutItsEnd(t *testing.T) {
 		}
 		if n := a.handler.Serving(); n != 0 {
 			t.Errorf("Serving() = %d, want 0", n)
+		}
+	})
+}
+
+// stalledWriter is a client that reads nothing until the test ends.
+type stalledWriter struct {
+	http.ResponseWriter
+	t *testing.T
+}
+
+func (w stalledWriter) Write([]byte) (int, error) {
+	<-w.t.Context().Done()
+	return 0, errBroken
+}
+
+func TestStalledStreamsDoNotDelayAnotherStream(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		a := newAPI(t, nil)
+		a.put("a", "1")
+		stream := request{method: "GET", target: "/v1/keys/pay", header: []string{"Accept: application/x-ndjson"}}
+		for range runtime.GOMAXPROCS(0) {
+			r := httptest.NewRequest(stream.method, "http://localhost"+stream.target, nil)
+			setHeader(r, stream.header)
+			go func() {
+				defer func() { _ = recover() }() // The failed write aborts the response.
+				a.handler.ServeHTTP(stalledWriter{httptest.NewRecorder(), t}, r)
+			}()
+		}
+		synctest.Wait()
+		if got := a.do(stream); !strings.Contains(got.body, `"end":true`) {
+			t.Errorf("%s = %q, want a whole listing", stream.describe(), got.body)
 		}
 	})
 }

@@ -139,6 +139,7 @@ func readBases(env *command.Env, w command.Conn, namespace, key string) (bases [
 		}
 		page, err := w.List(w.Ctx, namespace, client.ListOptions{Prefix: folder, Limit: layered.MaxBaseKeys})
 		if err != nil || page.Next != "" {
+			isUnknown = true
 			return nil
 		}
 		for _, entry := range page.Entries {

@@ -152,3 +152,13 @@ func TestPatchWarnsOfMisspelledNames(t *testing.T) {
 		}
 	}
 }
+
+func TestPatchWarnsOfAnIndexIfTheBaseOfItsPairIsTooWide(t *testing.T) {
+	g := newEnvironments(t, fileTree{"base/app.yaml": "hosts: [a]\n", "prod/app-prod.yaml": "a: 1\n"})
+	var lines strings.Builder
+	for i := range 1000 {
+		fmt.Fprintf(&lines, "k%d=1\n", i)
+	}
+	g.want("import shop - --format dotenv --prefix app/base/many/", lines.String(), exitOK, "")
+	g.want("patch shop app/prod/app-prod.yaml - --if-match *", `{"hosts[0]": "z"}`, exitOK, `if it has a list at "hosts"`)
+}

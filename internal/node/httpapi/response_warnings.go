@@ -40,7 +40,7 @@ func limitWarnings(header http.Header) {
 		}
 	}
 	if headerBytes(header, name) > room {
-		header[name] = remedy.TruncateWarnings(header[name], room, "write fewer keys at once")
+		header[name] = remedy.TruncateWarnings(header[name], room, "run conclave check before a write")
 	}
 }
 

@@ -49,10 +49,12 @@ var costRows = []costRow{
 		{"POST /v1/rollouts/shop/region", `{"action": "start", "now": true}`},
 	}},
 	{wide.Nothing, "ConfigExport", "released", "Synced", "", nil},
-	// The first reconcile after a rollout compares the new stable release with the keys.
 	{wide.Keys, "ConfigChannel", "region", "Synced", "", nil},
-	{wide.Nothing, "ConfigChannel", "region", "Synced", "", nil},
 	{wide.Nothing, "ConfigExport", "live", "Synced", "source: {namespace: shop, prefix: region/}", nil},
+	// An earlier row has given staging a new stable release.
+	{wide.Channels, "ConfigSet", "importer", "Synced",
+		"namespace: shop, prefix: copies/, imports: [{namespace: shop, channel: staging, keys: [app.yaml]}]", nil},
+	{wide.Nothing, "ConfigSet", "importer", "Synced", "", nil},
 }
 
 func TestCostOfReconcilesInAWideStore(t *testing.T) {

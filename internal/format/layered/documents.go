@@ -62,12 +62,16 @@ type Change struct {
 	// KeepsAlone reports whether a key of the base counts as a document of the stacks in which nothing overrides it.
 	// If it is nil, no key does. A base that many stacks share has such documents in great numbers.
 	KeepsAlone func(key string) bool
+	// ReportsOnce reports whether the findings about a changed key name no stack. If that holds for all changed sources
+	// of a merge, the merge stands for those of other stacks with the same base layer and sources. It may be nil.
+	ReportsOnce func(key string) bool
 	// Reserve, unless nil, is called between steps, with about the memory that the next step keeps. Once it returns
 	// false, the methods return early with incomplete results.
 	Reserve func(bytes int) bool
 
-	// stacks caches affectedStacks, bases has the base layers that were listed, and links caches linksOf.
+	// These cache affectedStacks, namedFiles, indexOf and linksOf.
 	stacks []Stack
+	named  map[string][]string
 	bases  map[string]baseIndex
 	links  map[[2]string]pairLinks
 }
@@ -93,6 +97,8 @@ func (c *Change) Merges() []Document { return c.merges(func(Stack, string) bool 
 func (c *Change) merges(isWanted func(stack Stack, name string) bool) []Document {
 	var found []placedDocument
 	var names []string
+	var id []byte
+	isShared := map[string]bool{}
 	for _, stack := range c.affectedStacks() {
 		if !c.reserve(0) {
 			return nil
@@ -103,6 +109,10 @@ func (c *Change) merges(isWanted func(stack Stack, name string) bool) []Document
 			overlayKeys[i] = c.Keys.Under(layer)
 		}
 		for _, name := range names {
+			id = appendSources(id[:0], stack, name, overlayKeys)
+			if isShared[string(id)] && !stack.IsAssumed {
+				continue
+			}
 			first := c.firstSource(stack, name, overlayKeys)
 			if first == "" || !isWanted(stack, name) {
 				continue
@@ -112,9 +122,25 @@ func (c *Change) merges(isWanted func(stack Stack, name string) bool) []Document
 				return nil
 			}
 			found = append(found, placedDocument{m, first})
+			needsEachStack := func(key string) bool { return c.Changed.Has(key) && !c.ReportsOnce(key) }
+			if c.ReportsOnce != nil && !slices.ContainsFunc(m.Candidates, needsEachStack) {
+				isShared[string(id)] = true
+			}
 		}
 	}
 	return inKeyOrder(found)
+}
+
+// appendSources appends a text that identifies a merge's sources: its name, its base layer, and the other layers that
+// have the name.
+func appendSources(id []byte, stack Stack, name string, overlayKeys [][]string) []byte {
+	id = append(append(append(id, name...), '\n'), stack.Layers[0]...)
+	for i, keys := range overlayKeys {
+		if hasName(keys, stack.Layers[i+1], name) {
+			id = append(append(id, '\n'), stack.Layers[i+1]...)
+		}
+	}
+	return id
 }
 
 // firstSource returns the smallest key that makes a name a document of a stack, or "". overlayKeys has the keys of

@@ -57,6 +57,34 @@ func TestChangeOfAnOverlayListsOnlyItsLayer(t *testing.T) {
 	}
 }
 
+func TestChangeSearchesASharedOverlayOnce(t *testing.T) {
+	keys := &listingKeys{SortedKeys: strings.Fields("cart/a.json prod/a.json web/a.json")}
+	declared := []Stack{{Layers: []string{"cart/", "prod/"}}, {Layers: []string{"web/", "prod/"}}}
+	change := Change{Changed: SortedKeys{"prod/a.json"}, Keys: keys, Declared: declared}
+	if pairs := change.Pairs(); len(pairs) > 0 || !slices.Equal(keys.listed, []string{"prod/"}) {
+		t.Errorf("Pairs = %v after listing %q, want none after listing prod/ once", pairs, keys.listed)
+	}
+}
+
+func TestChangeMergesSharedSourcesOnce(t *testing.T) {
+	keys := SortedKeys(strings.Fields("c/a.json common/a.json eu/a.json"))
+	var declared []Stack
+	for _, name := range []string{"a", "b", "c"} {
+		declared = append(declared, Stack{Reader: name, Layers: []string{"common/", "eu/", name + "/"}})
+	}
+	for reportsOnce, want := range map[bool]string{true: "ac", false: "abc"} {
+		change := Change{Changed: SortedKeys{"eu/a.json"}, Keys: keys, Declared: declared}
+		change.ReportsOnce = func(string) bool { return reportsOnce }
+		var readers []string
+		for _, m := range change.Merges() {
+			readers = append(readers, m.Stack.Reader)
+		}
+		if slices.Sort(readers); strings.Join(readers, "") != want {
+			t.Errorf("with ReportsOnce %v, Merges has the stacks %q, want %q", reportsOnce, readers, want)
+		}
+	}
+}
+
 func TestBaseFinderAsksOnceForWhatKeysAndChannelsShare(t *testing.T) {
 	var asked, listed []string
 	finder := BaseFinder{

@@ -74,7 +74,7 @@ func (m *checkMemory) release() {
 type readableKeys struct {
 	check   *fieldCheck
 	changed layered.SortedKeys
-	// listed has the keys of each folder that was scanned, and visited counts the keys that the scans have met.
+	// listed has the keys of each folder that was scanned, and visited counts the distinct keys that the scans have met.
 	listed  map[string]layered.SortedKeys
 	visited int
 }
@@ -97,22 +97,29 @@ func (r *readableKeys) HasUnder(folder string) bool {
 	return r.changed.HasUnder(folder)
 }
 
+// listingAround returns the keys of a listed folder that contains a key or folder.
+func (r *readableKeys) listingAround(name string) (keys layered.SortedKeys, isListed bool) {
+	for end := 0; end <= len(name) && !isListed; end++ {
+		if end == 0 || name[end-1] == '/' {
+			keys, isListed = r.listed[name[:end]]
+		}
+	}
+	return keys, isListed
+}
+
 // Under returns nil once the check has visited maxFieldKeys.
 func (r *readableKeys) Under(folder string) []string {
-	for end := range len(folder) + 1 {
-		if end > 0 && folder[end-1] != '/' {
-			continue
-		}
-		if keys, isListed := r.listed[folder[:end]]; isListed {
-			return keys.Under(folder)
-		}
+	if keys, isListed := r.listingAround(folder); isListed {
+		return keys.Under(folder)
 	}
 	f := r.check
 	keys := slices.Clone(r.changed.Under(folder))
 	mayReadAll := f.call.mayReadAll(f.namespace, folder)
 	stored, _ := f.view.Scan(f.namespace, folder, f.revision)
 	for entry := range stored {
-		r.visited++
+		if _, isCounted := r.listingAround(entry.Key); !isCounted {
+			r.visited++
+		}
 		if r.isOverLimit() {
 			return nil
 		}

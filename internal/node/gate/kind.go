@@ -129,6 +129,12 @@ func overlayKindMistake(value document.Part, kind valuekind.Kind, base document.
 
 // base returns the value that the key overrides.
 func (w writtenValue) base() (base document.Part, found bool) {
+	w.bases.Declared = w.bases.Declared[:0]
+	for _, channel := range w.view.Channels(w.namespace) {
+		if stack := (layered.Stack{Layers: channel.Policy.Layers}); stack.LayerIndex(w.Key) > 0 {
+			w.bases.Declared = append(w.bases.Declared, stack)
+		}
+	}
 	bases, _ := w.bases.Find(w.Key)
 	if len(bases) == 0 {
 		return document.Part{}, false
@@ -140,7 +146,6 @@ func (w writtenValue) base() (base document.Part, found bool) {
 // field warnings, because finding it takes a listing, which is too costly for every write.
 func (c *Call) newSurroundings(view *config.View, namespace string, revision uint64) *surroundings {
 	s := &surroundings{view: view, namespace: namespace, revision: revision}
-	s.bases.Declared = stacksOf(view, namespace)
 	s.bases.Exists = func(key string) bool {
 		_, exists := s.lookUp(key)
 		return exists
@@ -152,18 +157,6 @@ func (c *Call) newSurroundings(view *config.View, namespace string, revision uin
 		}
 	}
 	return s
-}
-
-// stacksOf returns the layers of a namespace's channels.
-func stacksOf(view *config.View, namespace string) []layered.Stack {
-	channels := view.Channels(namespace)
-	stacks := make([]layered.Stack, 0, len(channels))
-	for _, channel := range channels {
-		if len(channel.Policy.Layers) > 0 {
-			stacks = append(stacks, layered.Stack{Reader: channel.Name, Layers: channel.Policy.Layers})
-		}
-	}
-	return stacks
 }
 
 func partOf(entry *config.Entry) document.Part {

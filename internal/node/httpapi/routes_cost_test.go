@@ -29,8 +29,7 @@ func costOf(growsWith wide.Dimension, line, body string, headers ...string) cost
 const (
 	asYAML   = "Content-Type: application/yaml"
 	putOfApp = `{"namespace": "shop", "then": [{"op": "put", "key": "%s/app.yaml", "text": "pool: %d$N"}]}`
-	// A write looks for the channels that have its keys. A write to a base also looks for the folders next to it, and
-	// pairing a file takes the names in its base.
+	// A write looks for the channels that have its keys. The check of a layer's file also lists their overlays.
 	ofWrite     = wide.Channels
 	ofFileCheck = wide.Channels | wide.Keys
 	// A start saves the keys, and searches the namespace's history for withdrawn changes.
@@ -44,15 +43,15 @@ var costRows = []costRow{
 	costOf(ofWrite, "DELETE /v1/kv/shop/misc/new", ""),
 	costOf(ofWrite, "PATCH /v1/kv/shop/misc/b.json", `{"a": $N}`,
 		"Content-Type: application/merge-patch+json", "If-Match: *"),
-	costOf(ofWrite, "PUT /v1/kv/shop/shops/7/app.yaml", "pool: 1$N", asYAML),
-	costOf(ofWrite, "PUT /v1/kv/shop/shops/7/app.yaml?dry-run=1", "pool: 2$N", asYAML),
-	costOf(ofWrite, "POST /v1/check", fmt.Sprintf(putOfApp, "shops/7", 3)),
+	costOf(ofFileCheck, "PUT /v1/kv/shop/shops/7/app.yaml", "pool: 1$N", asYAML),
+	costOf(ofFileCheck, "PUT /v1/kv/shop/shops/7/app.yaml?dry-run=1", "pool: 2$N", asYAML),
+	costOf(ofFileCheck, "POST /v1/check", fmt.Sprintf(putOfApp, "shops/7", 3)),
 	costOf(wide.Schemas, "POST /v1/check?schemas-only=1", fmt.Sprintf(putOfApp, "shops/7", 3)),
-	costOf(ofWrite, "POST /v1/txn", fmt.Sprintf(putOfApp, "shops/7", 4)),
-	costOf(ofWrite, "POST /v1/revert/shop?dry-run=1", `{"revision": $REV}`),
-	costOf(ofWrite, "POST /v1/revert/shop", `{"revision": $REV}`),
-	costOf(ofWrite, "POST /v1/rollback/shop?dry-run=1", `{"to": $PREV}`),
-	costOf(ofWrite, "POST /v1/rollback/shop", `{"to": $PREV}`),
+	costOf(ofFileCheck, "POST /v1/txn", fmt.Sprintf(putOfApp, "shops/7", 4)),
+	costOf(ofFileCheck, "POST /v1/revert/shop?dry-run=1", `{"revision": $REV}`),
+	costOf(ofFileCheck, "POST /v1/revert/shop", `{"revision": $REV}`),
+	costOf(ofFileCheck, "POST /v1/rollback/shop?dry-run=1", `{"to": $PREV}`),
+	costOf(ofFileCheck, "POST /v1/rollback/shop", `{"to": $PREV}`),
 	costOf(ofFileCheck, "PUT /v1/kv/shop/prod/log-prod.yaml", "pool: 1$N", asYAML),
 	costOf(ofFileCheck, "PUT /v1/kv/shop/base/app.yaml", "pool: 1$N", asYAML),
 	costOf(ofFileCheck, "POST /v1/check", fmt.Sprintf(putOfApp, "base", 2)),

@@ -25,10 +25,10 @@ func filesTxn(name string, count int, text string) string {
 	return `{"namespace":"pay","then":[` + strings.Join(puts, ",") + `]}`
 }
 
-// shareLayers gives base/ and region/ the same files, and creates channels that merge both with their own layer.
+// shareLayers pairs the files of base/ and region/, and creates channels that merge both with their own layer.
 func (a *api) shareLayers(files, channels int) {
 	a.do(jsonPut("/v1/settings", `{"featureLevel":9}`)).want(a.t, http.StatusOK, "-")
-	for _, name := range []string{"base/%d.yaml", "region/%d.yaml"} {
+	for _, name := range []string{"base/%d.yaml", "region/%d.region.yaml"} {
 		a.do(jsonPost("/v1/txn", filesTxn(name, files, "debug: true"))).want(a.t, http.StatusOK, "-")
 	}
 	for i := range channels {
@@ -65,6 +65,19 @@ func TestFieldCheckSaysThatAChangeAffectsTooManyFiles(t *testing.T) {
 	})
 }
 
+func TestFieldCheckCountsTheKeysOfNestedFoldersOnce(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		a := newAPI(t, nil)
+		a.shareLayers(1, 0)
+		for i := range 6 {
+			a.do(jsonPost("/v1/txn", filesTxn(fmt.Sprint("svc/prod/", i, "-%d"), 1000, "x"))).want(t, http.StatusOK, "-")
+		}
+		a.do(jsonPut("/v1/channels/pay/prod", `{"layers":["svc/common/","svc/prod/"]}`)).want(t, http.StatusOK, "-")
+		// The check lists the channel's svc/prod/, and then svc/ as an overlay of base/.
+		a.do(jsonPost("/v1/txn", filesTxn("svc/common/%d.yaml", 1, "a: 1"), strictFields)).wantWarning(t, "")
+	})
+}
+
 func TestFieldCheckDoesNotWaitForRenders(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
@@ -73,7 +86,7 @@ func TestFieldCheckDoesNotWaitForRenders(t *testing.T) {
 			t.Fatal("OccupyDocuments(2) = false, want true")
 		}
 		defer a.handler.LeaveDocuments(2)
-		a.do(jsonPost("/v1/txn", filesTxn("region/%d.yaml", 1, "debug: x"), strictFields)).
+		a.do(jsonPost("/v1/txn", filesTxn("region/%d.region.yaml", 1, "debug: x"), strictFields)).
 			wantWarning(t, "field /debug is a string, but overrides a boolean")
 	})
 }

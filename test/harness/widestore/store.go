@@ -32,12 +32,13 @@ const (
 //	base/     app.yaml, log.yaml, and the Keys in flags/ and files/
 //	prod/     app.yaml, log-prod.yaml, and paired overlays of the Keys in files/
 //	staging/  app.yaml
+//	eu/       namesakes of the Keys in files/
 //	shops/N/  app.yaml
 //	misc/     a, b.json, and nothing that grows
 //
-// The channels prod, staging and shop-N merge base/ with their folder, and each has a stable release. The Releases hold
-// misc/. One schema covers base/app.yaml, and the Schemas cover no key. The Readers read prod. Each of the other
-// Namespaces has a key, a channel and a rule.
+// The channels prod, staging and shop-N merge base/ with their folder, and shop-N has eu/ between the two. Each has a
+// stable release. The Releases hold misc/. One schema covers base/app.yaml, and the Schemas cover no key. The Readers
+// read prod. Each of the other Namespaces has a key, a channel and a rule.
 type Store struct {
 	// Handler serves the client API, and so does URL.
 	Handler http.Handler
@@ -166,6 +167,7 @@ func (s *Store) addKeys(count int) {
 		put(fmt.Sprintf("base/files/%d.yaml", i), "a: 1\n")
 		if i%4 == 0 {
 			put(fmt.Sprintf("prod/files/%d-prod.yaml", i), "a: 2\n")
+			put(fmt.Sprintf("eu/files/%d.yaml", i), "a: 3\n")
 		}
 	}
 	for len(puts) > 0 {
@@ -176,14 +178,14 @@ func (s *Store) addKeys(count int) {
 }
 
 func (s *Store) addChannels(count int) {
-	add := func(name, layer string) {
-		s.Send("PUT /v1/channels/shop/"+name, fmt.Sprintf(`{"layers": ["base/", %q]}`, layer))
+	add := func(name string, overlays ...string) {
+		s.Send("PUT /v1/channels/shop/"+name, s.encode(map[string]any{"layers": append([]string{"base/"}, overlays...)}))
 		s.Send("POST /v1/rollouts/shop/"+name, `{"action": "start", "now": true}`)
 	}
 	add("prod", "prod/")
 	add("staging", "staging/")
 	for i := range count {
-		add(fmt.Sprint("shop-", i), fmt.Sprintf("shops/%d/", i))
+		add(fmt.Sprint("shop-", i), "eu/", fmt.Sprintf("shops/%d/", i))
 	}
 }
 

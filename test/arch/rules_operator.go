@@ -134,7 +134,7 @@ var controlPlane = Rules{
 		NeverUses: []NameBan{{"time", "Now|Since|Until", noClock}},
 	},
 	"internal/controller/configexport/stamp": {
-		May: []string{"fmt", "strings", "./api/v1", "k8s.io/api/core/v1"},
+		May: []string{"fmt", "strconv", "strings", "./api/v1", "k8s.io/api/core/v1"},
 	},
 	"internal/controller/configexport/trial": {
 		May: []string{"cmp", "crypto/sha256", "encoding/json", "errors", "fmt", "maps", "path",

@@ -2,6 +2,7 @@ package stamp
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -40,7 +41,7 @@ type State int
 
 const (
 	// Current means that the template has the restart annotation for that content, possibly from an earlier
-	// restart.
+	// export of that name.
 	Current State = iota
 	// Dropped means that only the template has lost the annotation, as in a client-side apply of empty
 	// annotations.
@@ -54,7 +55,7 @@ const (
 // template's annotation, but never restores an older value.
 func StateOf(export *v1.ConfigExport, annotations map[string]string, template *corev1.PodTemplateSpec) State {
 	switch {
-	case IsFor(export, template.Annotations, export.Status.Digest):
+	case isForLastChange(export, template.Annotations):
 		return Current
 	case !Exists(export, template) && IsFor(export, annotations, export.Status.Digest):
 		return Dropped
@@ -71,7 +72,17 @@ func IsFor(export *v1.ConfigExport, annotations map[string]string, digest string
 // kubectl apply leaves the annotation in later pod templates, whose own copies may have had other content.
 func IsForObject(export *v1.ConfigExport, annotations map[string]string) bool {
 	isSameCopy := strings.Contains(annotations[Key(export)], export.Spec.TemplateHash)
-	return isSameCopy && IsFor(export, annotations, export.Status.Digest)
+	return isSameCopy && isForLastChange(export, annotations)
+}
+
+// isForLastChange is IsFor with the current content, but refuses the same export's restart for an earlier change. An
+// undo can bring that annotation back, with pods that started while the object had other content.
+func isForLastChange(export *v1.ConfigExport, annotations map[string]string) bool {
+	value := annotations[Key(export)]
+	count, _, _ := strings.Cut(value, "-")
+	changes, _ := strconv.ParseInt(count, 10, 64) // IsFor refuses a value of another form.
+	isEarlier := changes < export.Status.Changes && strings.Contains(value, fmt.Sprintf("-%.8s", export.UID))
+	return !isEarlier && IsFor(export, annotations, export.Status.Digest)
 }
 
 func contentPart(digest string) string { return fmt.Sprintf("-%.16s-", digest) }

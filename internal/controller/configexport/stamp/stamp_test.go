@@ -23,7 +23,8 @@ func TestAStampKeepsItsReleasedForm(t *testing.T) {
 	}{
 		{"the last restart", current, current, Current},
 		{"a restart by 0.5.0", "", current, Current},
-		{"an earlier restart for the same content", "", "1-9f86d081884c7d65-00000000", Current},
+		{"an earlier export's restart for the same content", "", "1-9f86d081884c7d65-00000000", Current},
+		{"an undo to an earlier restart for the same content", "", "1-9f86d081884c7d65-6ba7b810", Undone},
 		{"an apply of empty annotations", current, "", Dropped},
 		{"an undo", older, older, Undone},
 		{"an undo of the first restart", "", "", Undone},

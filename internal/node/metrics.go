@@ -114,7 +114,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 
 // listLimits returns the use of the store's limits and of this node's disk.
 func (m *metrics) listLimits(view *config.View) []limits.Use {
-	size, free := m.node.memory.Volume()
+	size, free := m.node.usableVolume()
 	return limits.List(limits.Options{
 		View:        view,
 		Disks:       []limits.Disk{{Member: m.node.identity.Name, UsedBytes: size - free, SizeBytes: size}},

@@ -159,7 +159,7 @@ func (n *node) prepare() (err error) {
 		MaxLevel:      o.maxLevel(),
 		Version:       o.Version,
 		Limits:        o.limits,
-		Volume:        o.volume,
+		Volume:        n.usableVolume,
 		Logger:        o.Logger,
 		Self:          &n.self,
 		Replicator:    n.replicator,

@@ -23,6 +23,16 @@ func (o *Options) volume() (sizeBytes, freeBytes int64) {
 	return int64(fs.Blocks * block), int64(fs.Bavail * block)
 }
 
+// usableVolume is like volume, but counts no byte as free while the volume lacks inodes. The warnings about a full
+// disk thus cover that case too, on every member.
+func (n *node) usableVolume() (sizeBytes, freeBytes int64) {
+	sizeBytes, freeBytes = n.options.volume()
+	if n.log != nil && n.log.ShortOfInodes() {
+		return sizeBytes, 0
+	}
+	return sizeBytes, freeBytes
+}
+
 func (o *Options) budgets() sizing.Budgets { return sizing.BudgetsFor(o.MemoryLimit) }
 
 // canUseHugePages reports whether startup may use huge pages. The kernel refills a huge page after the runtime

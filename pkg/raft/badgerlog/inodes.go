@@ -35,7 +35,7 @@ func (l *Log) freeInodes() uint64 {
 }
 
 // measureInodes records and reports whether the volume has too few inodes for writes. It logs the start of a shortage,
-// because nothing else tells an operator why a disk with free bytes is full.
+// so that an operator learns why a disk with free bytes is full.
 func (l *Log) measureInodes() (isShort bool) {
 	minFree := uint64(reserveInodes)
 	if l.shortOfInodes.Load() {
@@ -50,6 +50,10 @@ func (l *Log) measureInodes() (isShort bool) {
 	}
 	return isShort
 }
+
+// ShortOfInodes reports whether the last call of Space found too few free inodes. The disk then counts as full,
+// however many bytes it has free.
+func (l *Log) ShortOfInodes() bool { return l.shortOfInodes.Load() }
 
 // checkInodeReserve is the part of checkReserve that concerns inodes.
 func (l *Log) checkInodeReserve() error {

@@ -35,6 +35,9 @@ func TestSpaceCountsInodes(t *testing.T) {
 		if got := l.Space(); got != step.want {
 			t.Errorf("Space() = %s with %d free inodes, want %s", got, step.free, step.want)
 		}
+		if got, want := l.ShortOfInodes(), step.want == raft.SpaceFull; got != want {
+			t.Errorf("ShortOfInodes() = %t with %d free inodes, want %t", got, step.free, want)
+		}
 	}
 }
 

@@ -149,6 +149,8 @@ func (r *Raft) parkDiverged(majorityHash StateHash) {
 // leadership if it has a successor, and otherwise steps down.
 func (r *Raft) resignAfterParking() {
 	r.counts.Parked++
+	// A follower may still have requests queued, from a campaign that has just ended.
+	r.dropVoteRequests()
 	switch {
 	case r.transfer != nil:
 		// A transfer is already running, so there is nothing to start. A parked leader steps down when its
@@ -163,7 +165,6 @@ func (r *Raft) resignAfterParking() {
 		r.sendAppends(r.follower(to))
 		r.continueTransfer()
 	case r.role != Follower:
-		r.dropVoteRequests()
 		r.becomeFollower(r.term, NoMember)
 	}
 }

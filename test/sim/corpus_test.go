@@ -18,6 +18,8 @@ var pastBugs = []uint64{
 	13000953,  // The oracle forgot a PreVote when the next one overtook its RequestVote.
 	92401934,  // A rejection from before a snapshot made the leader send an entry twice.
 	158000849, // The oracle wanted a term on disk for a snapshot of entry 1.
+	158021832, // A follower that had just parked still sent the PreVote of an earlier campaign.
+	158028554, // The oracle forbade repeating a proposal that an overloaded leader had discarded.
 }
 
 // corpusSeeds is how many further seeds run, starting at 1.

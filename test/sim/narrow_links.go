@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -45,7 +46,7 @@ func (w *world) narrowAllLinks() {
 	w.trace.logf(traceFault, nil, "fault: every link carries %d B in a timeout", w.options.NarrowBandwidth)
 	w.count(FaultAllLinksNarrow)
 	w.bandwidth = w.options.NarrowBandwidth
-	w.crossings = map[crossing]bool{}
+	w.crossings = map[crossing]raft.RequestID{}
 	w.setMinSync(w.randomUpTo(3 * time.Duration(w.options.HeartbeatTicks) * w.options.Tick))
 	leader.minSync = 0
 	if lagging != nil {
@@ -116,16 +117,22 @@ func (w *world) checkSentOnce(from *node, m *raft.Message) {
 	if w.crossings == nil {
 		return
 	}
-	record := func(c crossing, command []byte) {
-		if w.crossings[c] && len(command) > 0 {
+	record := func(c crossing, attempt raft.RequestID, command []byte) {
+		if _, crossed := w.crossings[c]; crossed && len(command) > 0 {
 			w.fail("%v sends %d bytes to %s again, although nothing was lost", from, len(command), memberText(m.To))
 		}
-		w.crossings[c] = true
+		w.crossings[c] = attempt
 	}
 	for _, e := range m.Entries {
-		record(crossing{from: m.From, to: m.To, index: e.Index, session: m.Session}, e.Data)
+		record(crossing{from: m.From, to: m.To, index: e.Index, session: m.Session}, raft.RequestID{}, e.Data)
 	}
 	for _, p := range m.Proposals {
-		record(crossing{from: m.From, to: m.To, sequence: p.Origin.Sequence, restores: from.restores}, p.Data)
+		record(crossing{from: m.From, to: m.To, sequence: p.Origin.Sequence, restores: from.restores}, p.ID, p.Data)
+	}
+	// An overloaded leader discards the proposal. Its sender must repeat it if an earlier attempt may be in the log.
+	for _, result := range m.Results {
+		if result.Reason == raft.ReasonOverloaded {
+			maps.DeleteFunc(w.crossings, func(_ crossing, attempt raft.RequestID) bool { return attempt == result.ID })
+		}
 	}
 }

@@ -94,7 +94,8 @@ type world struct {
 	// bandwidth is how many bytes a link now carries in an election timeout, or 0 for no limit.
 	bandwidth int
 	// crossings holds the commands that links have carried in the phase of narrow links. Otherwise it is nil.
-	crossings map[crossing]bool
+	// The value is the ID of a forwarded proposal's attempt.
+	crossings map[crossing]raft.RequestID
 	// oracle checks the invariants at every step.
 	oracle  oracle
 	clients []*client

@@ -20,6 +20,7 @@ var pastBugs = []uint64{
 	158000849, // The oracle wanted a term on disk for a snapshot of entry 1.
 	158021832, // A follower that had just parked still sent the PreVote of an earlier campaign.
 	158028554, // The oracle forbade repeating a proposal that an overloaded leader had discarded.
+	158036161, // The oracle forbade replacing an entry and putting it back in one write.
 }
 
 // corpusSeeds is how many further seeds run, starting at 1.

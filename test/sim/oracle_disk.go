@@ -159,6 +159,7 @@ func (o *oracle) checkSavedWrite(n *node, w *raft.Write) {
 	if savesNewVote {
 		s.logUnchangedSinceVote = true
 	}
+	termBefore := s.hardState.Term
 	s.hardState = w.HardState
 	switch {
 	case w.Snapshot != nil && w.KeepLog:
@@ -167,7 +168,7 @@ func (o *oracle) checkSavedWrite(n *node, w *raft.Write) {
 		o.checkInstall(n, s, w.Snapshot)
 	}
 	if w.TruncateFrom != 0 {
-		o.checkTruncation(n, s, w)
+		o.checkTruncation(n, s, w, termBefore)
 	}
 	for i := range w.Entries {
 		e := &w.Entries[i]
@@ -181,11 +182,12 @@ func (o *oracle) checkSavedWrite(n *node, w *raft.Write) {
 }
 
 // checkTruncation checks that a write may remove the entries that it truncates, and removes them from s.
-func (o *oracle) checkTruncation(n *node, s *shadowDisk, w *raft.Write) {
+// termBefore is the term that the disk had before the write.
+func (o *oracle) checkTruncation(n *node, s *shadowDisk, w *raft.Write, termBefore raft.Term) {
 	from := w.TruncateFrom
 	// A committed entry must not be removed, except in the case that followsEarlierLeader describes.
 	removesCommitted := from <= o.commitIndex() && from <= s.last() && s.holds(o, from, o.committed[from])
-	if removesCommitted && !o.followsEarlierLeader(w) {
+	if removesCommitted && !o.followsEarlierLeader(w, termBefore) {
 		o.w.fail("%v removes entry %s, which is committed", n, positionText(from, o.committed[from]))
 	}
 	if from <= s.base {
@@ -248,7 +250,7 @@ func (o *oracle) checkInstall(n *node, s *shadowDisk, meta *raft.SnapshotMeta) {
 // committed the entry. For example, an entry of term 2 is committed only in term 4. The leader of term 3 may
 // lack it, and may overwrite it on a member that hasn't heard of term 4. That is legal, because this member
 // wasn't part of the quorum that committed the entry.
-func (o *oracle) followsEarlierLeader(w *raft.Write) bool {
+func (o *oracle) followsEarlierLeader(w *raft.Write, termBefore raft.Term) bool {
 	commitTerm := o.committedIn(w.TruncateFrom)
 	if w.HardState.Term < commitTerm {
 		return true
@@ -260,7 +262,12 @@ func (o *oracle) followsEarlierLeader(w *raft.Write) bool {
 		return false
 	}
 	replacementTerm := w.Entries[0].Term
-	return replacementTerm != o.committed[w.TruncateFrom] && replacementTerm < commitTerm
+	if replacementTerm == o.committed[w.TruncateFrom] {
+		// The later leader has put the entry back before this write began. A member whose disk lacked that leader's
+		// term has acknowledged nothing to it, so the member wasn't part of the quorum.
+		return termBefore < commitTerm
+	}
+	return replacementTerm < commitTerm
 }
 
 // checkSnapshotMeta checks a snapshot's index, term and configuration against the committed log.

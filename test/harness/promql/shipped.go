@@ -22,7 +22,7 @@ const (
 	Agent
 )
 
-var operatorMetric = regexp.MustCompile(`conclave_raftcluster_|conclave_config_synced|conclave_configchannel_|conclave_configexport_|controller_runtime_|leader_election_`)
+var operatorMetric = regexp.MustCompile(`conclave_raftcluster_|conclave_config_synced|conclave_configset_|conclave_configchannel_|conclave_configexport_|controller_runtime_|leader_election_`)
 
 func exporterOf(expr string) Exporter {
 	switch {

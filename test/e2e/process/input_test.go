@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -165,12 +166,15 @@ func TestBadStartReportsErrorAndChangesNoFile(t *testing.T) {
 		t.Run(m.name, func(t *testing.T) {
 			dir := prepareBadStart(t, m)
 			translate := strings.NewReplacer("DIR", dir, "PORT", c.nodes[0].http).Replace
-			flags := []string{"--name", "a", "--initial-peers", "a=127.0.0.1:1", "--data-dir", "DIR/data"}
-			for _, port := range []string{"--http", "--peer", "--ops"} {
-				flags = append(flags, port, "127.0.0.1:0")
-			}
-			if m.bare {
-				flags = nil
+			var flags []string
+			for _, usual := range [][]string{
+				{"--name", "a"}, {"--initial-peers", "a=127.0.0.1:1"}, {"--data-dir", "DIR/data"},
+				{"--http", "127.0.0.1:0"}, {"--peer", "127.0.0.1:0"}, {"--ops", "127.0.0.1:0"},
+			} {
+				// A repeated flag would add a warning to the output.
+				if !m.bare && !slices.Contains(m.flags, usual[0]) {
+					flags = append(flags, usual...)
+				}
 			}
 			flags = append(flags, m.flags...)
 			if m.config != "" {

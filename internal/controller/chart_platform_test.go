@@ -87,13 +87,15 @@ func TestChartEnvironmentIsStoredAsRendered(t *testing.T) {
 	}
 }
 
-func TestChartInstallsByTheREADMEAfterTheDemo(t *testing.T) {
+func TestChartInstallsByTheManualAfterTheDemo(t *testing.T) {
 	tier.CI(t)
 	i := bareAPIServer(t)
 	command := regexp.MustCompile(`(?m)^(?:show )?helm ((?:install|upgrade) (?:.*\\\n)*.*)`)
 	// No pod runs on this API server, so --wait would never end.
 	adapt := strings.NewReplacer("\\\n", " ", "charts/conclave", chartDir, `"${image#*:}"`, "demo", "--wait", "")
-	for _, step := range []struct{ file, tag string }{{"test/e2e/demo.sh", ":demo"}, {"README.md", ":dev"}} {
+	for _, step := range []struct{ file, tag string }{
+		{"test/e2e/demo.sh", ":demo"}, {"docs/operate/install.md", ":dev"},
+	} {
 		text, err := os.ReadFile(filepath.Join("..", "..", step.file))
 		if err != nil {
 			t.Fatal(err)

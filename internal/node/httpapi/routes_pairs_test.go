@@ -23,8 +23,8 @@ func pairsCases() []statusCase {
 	const target = "/v1/pairs/pay?prefix=base/&overlay=prod/"
 	tooMany := failure("pairs of too many keys", nil, getOf(target), 413, "reply_too_large", "rejected", false)
 	tooMany.prepare = func(a *api) {
-		var keys []string
-		for i := range gate.MaxPairedKeys + 1 {
+		keys := []string{"prod/app-prod.yaml"} // Without such an overlay, the node doesn't search the base.
+		for i := range gate.MaxPairedKeys {
 			keys = append(keys, fmt.Sprint("base/", i))
 		}
 		putKeys(a, keys)

@@ -192,9 +192,9 @@ func TestExportRefusesOversizedVariable(t *testing.T) {
 // TestSamplesWorkWithReadmeInstall runs the operator with the chart values of the README's install command.
 func TestSamplesWorkWithReadmeInstall(t *testing.T) {
 	tier.Long(t)
-	readme, err := os.ReadFile(root + "README.md")
+	deploy, err := os.ReadFile(root + "tools/deploy.sh") // The README installs with make deploy.
 	must(t, err)
-	s, mayRestart := sharedKube(t).newFixture(t, 1), strings.Contains(string(readme), "--set rbac.restartWorkloads=true")
+	s, mayRestart := sharedKube(t).newFixture(t, 1), strings.Contains(string(deploy), "rbac: {restartWorkloads: true}")
 	if mayRestart {
 		s.grant("restart-rules.yaml")
 	}

@@ -76,7 +76,7 @@ type checkResult struct {
 	Source    string `json:"source"`
 	Namespace string `json:"namespace"`
 	Keys      int    `json:"keys"`
-	// Imported counts those of the keys that spec.imports names.
+	// Imported counts the keys that spec.imports names.
 	Imported int `json:"imported,omitempty"`
 	// Skipped counts the keys that match --skip-syntax.
 	Skipped int `json:"skipped,omitempty"`

@@ -24,7 +24,7 @@ var (
 		client.ImportRejected, client.ImportFailed, client.ImportOverdue, client.ImportBehind,
 		client.ImportState(client.ReaderSilent),
 	}
-	// importerStates are the states that a status lists, in order. An importer that has left has none of them.
+	// importerStates are the states that a status lists, in order. An importer that has left has no state.
 	importerStates = slices.Concat(
 		[]client.ImportState{client.ImportCurrent, client.ImportAccepted, client.ImportTrying}, troubledStates)
 )

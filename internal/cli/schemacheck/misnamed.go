@@ -13,7 +13,7 @@ import (
 
 // checkRenames catches a file that is renamed in only some layers. For example, the input deletes prod/app.yaml and
 // adds prod/app.yml, while base/app.yaml stays. Readers of app.yaml would get only the base's values. pairs has the
-// pairs after the change, and storedPairs those before it.
+// pairs after the change. storedPairs has the pairs before the change.
 func (p *prediction) checkRenames(merges, pairs, storedPairs []layered.Document) {
 	newFiles := p.newFilesByLayer(merges)
 	isReported := map[string]bool{}

@@ -53,17 +53,27 @@ func TestImportRefusesBadInput(t *testing.T) {
 		s.equal("the API server refuses the keys "+files, err != nil, true)
 	}
 
-	// A mistake in an import that has values blocks nothing, but the conditions show it.
+	// A misspelled source also blocks the commit if the key has a value, from data or from another source.
+	misspelled := "prefix: cart/, data: {x: '1'}, " + s.importing("kafak", "kafka.yaml")
+	s.await(s.set(s.shop, "cart", "prefix: cart/, data: {base/kafka.yaml: 'mode: copy'}"), "Synced")
+	s.await(s.set(s.shop, "cart", misspelled), "ImportMissing", s.pay+"/kafak has no value yet")
+	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: copy")
 	s.await(s.set(s.shop, "cart", "prefix: cart/, "+s.importing("kafka", "kafka.yaml")), "Synced")
-	s.await(s.set(s.shop, "cart", "prefix: cart/, data: {x: '1'}, "+s.importing("kafak", "kafka.yaml")),
-		"Synced", "Warning: the import of "+s.pay+"/kafak fails")
-	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1 cart/x=1")
+	s.await(s.set(s.shop, "cart", misspelled), "ImportMissing", s.pay+"/kafak has no value yet")
+	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1")
 	eventually(t, "[cart=leaving/]", s.importers)
+
 	s.ownChannel(s.shop, "cart", fastPolicy)
 	withoutPrefix := strings.Replace(s.importing("kafka", "kafka.yaml"), ", prefix: base/", "", 1)
 	s.await(s.set(s.shop, "cart", "prefix: cart/, data: {prod/x: '1'}, "+withoutPrefix), "Synced", "are in no layer")
 	s.await(s.set(s.shop, "cart", "prefix: cart/, data: {x: '1'}"), "Synced")
 	s.awaitKeys(s.shop, "cart/x=1")
+
+	// A rename succeeds without its source.
+	s.await(s.set(s.shop, "cart", "prefix: cart/, "+s.importing("kafka", "kafka.yaml")), "Synced")
+	s.await(s.set(s.shop, "renamed", "replaces: cart, "+misspelled),
+		"Synced", "Warning: the import of "+s.pay+"/kafak fails")
+	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1 cart/x=1")
 }
 
 func TestImportRefusesChainsLeaksAndLargeFiles(t *testing.T) {
@@ -179,6 +189,8 @@ func TestImportGivesUpACandidateThatItCannotFollow(t *testing.T) {
 	s.letImport()
 	s.awaitImport(cart, "state:Failed")
 	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1")
+	s.service(s.shop, "cart", "prod/x: '1'")
+	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1 cart/prod/x=1")
 }
 
 func TestImportCanSatisfyANewSchema(t *testing.T) {

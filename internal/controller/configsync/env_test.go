@@ -1,6 +1,7 @@
 package configsync_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,6 +131,8 @@ type operator struct {
 	writes atomic.Int64
 	passes sync.Map
 	next   http.RoundTripper
+	// controllers lets a test take over the reconciles.
+	controllers configsync.Controllers
 }
 
 func (o *operator) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -171,6 +174,7 @@ func (s *fixture) operate(period time.Duration, mayRestart bool) ctrl.Manager {
 	})
 	options := configsync.Options{Namespaces: []string{s.home, s.pay, s.shop}, Period: period}
 	options.ClusterNamespaces = options.Namespaces
+	options.Controllers = &s.controllers
 	mgr, err := newOperator(account, s.address, options, mayRestart, configchannel.PrometheusOptions{URL: s.prometheusURL})
 	must(s.t, err)
 	s.run(mgr)
@@ -192,7 +196,7 @@ func newOperator(
 	mayRestart bool,
 	checks configchannel.PrometheusOptions,
 ) (ctrl.Manager, error) {
-	options.Controllers = new(configsync.Controllers)
+	options.Controllers = cmp.Or(options.Controllers, new(configsync.Controllers))
 	options.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}

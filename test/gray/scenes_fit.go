@@ -28,6 +28,9 @@ const (
 	// referenceCost is the result of measureConnectionCost on a machine for which the scenes' quotas are right.
 	// There, a TLS connection costs a member of release 0.7.0 about 1.2 ms.
 	referenceCost = 1200 * time.Microsecond
+	// minMachineFactor is the lowest factor that a fast machine gets. A member spends 4 to 8 millicores on heartbeats
+	// and timers, however fast the CPU is. With smaller quotas, that fixed cost decides whether a scene passes.
+	minMachineFactor = 0.6
 	// The measurement is the median of costBatches batches of connectionsPerBatch connections. That takes about
 	// 10 s, because the speed of a shared host can halve for several seconds.
 	costBatches         = 51
@@ -37,6 +40,7 @@ const (
 // fitQuotas gives all scenes among the trials the same MachineFactor, from the cost of a connection on this machine.
 func fitQuotas(trials []trial, cost time.Duration) error {
 	factor := math.Round(100*float64(cost)/float64(referenceCost)) / 100
+	factor = max(factor, minMachineFactor)
 	for _, t := range trials {
 		t.Scene.MachineFactor = factor
 		if t.Scene.quotaFactor() < minCPUFactor {

@@ -24,10 +24,11 @@ func TestFitQuotasGivesAllSystemsTheSameFactor(t *testing.T) {
 	}{
 		{cost: referenceCost, cpu: 1, want: 1},
 		{cost: 2 * referenceCost, cpu: 1, want: 2},
-		{cost: referenceCost / 3, cpu: 1, want: 0.33},
-		{cost: referenceCost / 2, cpu: 0.5, want: 0.25},
-		{cost: referenceCost / 3, cpu: 0.5, wantError: "raise -cpu"},
-		{cost: 0, cpu: 1, wantError: "raise -cpu"}, // A quota of 0 would mean no quota.
+		{cost: referenceCost * 2 / 3, cpu: 1, want: 0.67},
+		{cost: referenceCost / 3, cpu: 1, want: minMachineFactor},
+		{cost: referenceCost, cpu: 0.25, want: 0.25},
+		{cost: referenceCost / 3, cpu: 0.4, wantError: "raise -cpu"},
+		{cost: 0, cpu: 1, want: minMachineFactor}, // A quota of 0 would mean no quota.
 	} {
 		o := options{
 			programs:  map[string]string{conclaveName: self, baselineName: self, etcdName: self},

@@ -32,7 +32,7 @@ var ByCode = map[string]string{
 	"schema_violation":       "Fix the value, or change the schema under /v1/schemas.",
 	"idempotency_key_reused": "Use a new Idempotency-Key for each distinct write.",
 	"precondition_required":  "Send If-Match with the value's ETag, or * for any revision.",
-	"idempotency_full":       "Retry later, omit Idempotency-Key, or lower idempotencyWindowMillis in /v1/settings.",
+	"idempotency_full":       "Retry later, or omit Idempotency-Key. If you have raised idempotencyWindowMillis in /v1/settings, lower it.",
 	"too_many_watchers":      "Use another member, or watch one prefix instead of many keys. An admin can raise the member's memory and open-file limits.",
 	"internal":               "Find requestId in the node's log. Read before you repeat a write.",
 	"no_leader":              "Retry, or accept an old value with consistency=local or Cache-Control: stale-if-error=SECONDS. Check that a majority of the members run.",

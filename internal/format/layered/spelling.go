@@ -10,9 +10,10 @@ import (
 )
 
 var (
-	springFile  = regexp.MustCompile(`(^|/)(application|bootstrap)(-[^/]+)?\.\w+$`)
-	springField = regexp.MustCompile(`^/?spring[./]`)
-	dotnetFile  = regexp.MustCompile(`(?i)(^|/)appsettings[^/]*\.json$`)
+	springFile   = regexp.MustCompile(`(^|/)(application|bootstrap)(-[^/]+)?\.\w+$`)
+	springField  = regexp.MustCompile(`^/?spring[./]`)
+	quarkusField = regexp.MustCompile(`^/?(quarkus[./]|%)`)
+	dotnetFile   = regexp.MustCompile(`(?i)(^|/)appsettings[^/]*\.json$`)
 )
 
 // FieldSet holds the fields and sections of a file.
@@ -27,8 +28,10 @@ type FieldSet struct {
 func NewFieldSet(key string, fields []ExplainedField) FieldSet {
 	format := document.FileFormat(document.Part{Key: key})
 	isSpringField := func(field ExplainedField) bool { return springField.MatchString(field.Field) }
+	isQuarkusField := func(field ExplainedField) bool { return quarkusField.MatchString(field.Field) }
 	looksLikeSpring := springFile.MatchString(key) || slices.ContainsFunc(fields, isSpringField)
 	switch {
+	case slices.ContainsFunc(fields, isQuarkusField): // Quarkus has Spring Boot's file names, but not its spellings.
 	case looksLikeSpring && (format == document.YAML || format == document.Properties):
 		return newFieldSet(fields, func(f string) string { return strings.ReplaceAll(springboot.RelaxedName(f), ".", "/") })
 	case dotnetFile.MatchString(key):

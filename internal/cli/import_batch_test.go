@@ -192,6 +192,19 @@ func TestLargeImportChecksTheQuotaFirst(t *testing.T) {
 	g.want("import pay -", numberedLines(1100, strings.Repeat("b", 600)), exitOK, "1100 changed")
 }
 
+func TestDryRunOfOneTransactionChecksTheQuota(t *testing.T) {
+	g := newAPIFixture(t)
+	g.want("settings set pay --quota 1MiB", "", exitOK, "")
+	value := strings.Repeat("a", 300<<10)
+	g.want("put pay app/old -", value, exitOK, "")
+	for _, flags := range []string{"--prune", "--prune --atomic"} {
+		line := "import pay - --prefix app/ --dry-run " + flags
+		g.want(line, numberedLines(4, value), exitFailure, "quota exceeded")
+		g.want(line, numberedLines(3, value), exitOK, "3 would be created") // The delete makes room.
+	}
+	g.want("import pay - --dry-run --atomic", numberedLines(3, value), exitFailure, "quota exceeded")
+}
+
 func TestImportSplitsWhatAProxyFindsTooLarge(t *testing.T) {
 	g := newAPIFixture(t)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

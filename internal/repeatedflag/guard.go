@@ -64,7 +64,7 @@ func (r typedRecorder) Type() string { return r.typeName }
 // boolRecorder is a recorder for a flag of package flag that needs no value.
 type boolRecorder struct{ *recorder }
 
-// IsBoolFlag tells that to package flag.
+// IsBoolFlag makes package flag accept the flag without a value.
 func (boolRecorder) IsBoolFlag() bool { return true }
 
 // WatchCommands watches the flags of a command and its subcommands. Call it once they are all declared.

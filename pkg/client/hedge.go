@@ -71,8 +71,8 @@ func (a *attempt) Value(key any) any {
 	return a.Context.Value(key)
 }
 
-// attemptOf returns the attempt to which a request or its dial belongs. Outside an attempt, it returns one that nothing
-// else knows.
+// attemptOf returns the attempt to which a request or its dial belongs. Outside an attempt, it returns a new,
+// unshared attempt.
 func attemptOf(ctx context.Context) *attempt {
 	if a, ok := ctx.Value(attemptKey{}).(*attempt); ok {
 		return a

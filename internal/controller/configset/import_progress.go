@@ -53,8 +53,8 @@ func (o *observed) readOwnChannels(
 	return channels, nil
 }
 
-// readProgress compares the keys at o.revision with the stable releases of the own channels. keys are those of one
-// import.
+// readProgress compares the keys at o.revision with the stable releases of the own channels. keys lists the keys of
+// one import.
 func (o *observed) readProgress(
 	ctx context.Context, cache client.Reader, s *configsync.Store, channels []*v1.ConfigChannel, keys []string,
 ) (ownProgress, error) {
@@ -121,7 +121,7 @@ func (o *observed) readOlder(
 	return older, nil
 }
 
-// hasGivenUp reports whether a channel has withdrawn the current keys for good, and blames them. An inconclusive
+// hasGivenUp reports whether a channel has permanently withdrawn the current keys, and blames them. An inconclusive
 // withdrawal may come from the team's own deploy.
 func (o *observed) hasGivenUp(channel *v1.ConfigChannel, keys []string) bool {
 	status := &channel.Status

@@ -67,7 +67,7 @@ func (o *observed) explainSourceError(spec v1.Import, err error) configsync.Cond
 	failure := configsync.Explain(err)
 	switch {
 	case failure.Reason == v1.ReasonForbidden:
-		// The store doesn't tell a caller without permission whether the channel exists.
+		// The store doesn't reveal to a caller without permission whether the channel exists.
 		return configsync.Reasonf(failure.Reason, "The channel doesn't exist, has no layers, or may not be read. Correct spec.imports, "+
 			`or ask an admin to add this rule to store namespace %s, with the channel's layers as keys: {who: ["configsets:%s"], may: [read], keys: [...]}`,
 			spec.Namespace, o.set.Namespace)

@@ -63,7 +63,7 @@ type Change struct {
 	// If it is nil, no key does. A base that many stacks share has such documents in great numbers.
 	KeepsAlone func(key string) bool
 	// ReportsOnce reports whether the findings about a changed key name no stack. If that holds for all changed sources
-	// of a merge, the merge stands for those of other stacks with the same base layer and sources. It may be nil.
+	// of a merge, one merge serves all stacks with the same base layer and sources. It may be nil.
 	ReportsOnce func(key string) bool
 	// Reserve, unless nil, is called between steps, with about the memory that the next step keeps. Once it returns
 	// false, the methods return early with incomplete results.

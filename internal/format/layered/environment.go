@@ -9,7 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// This file tells which keys make up each file of one environment. In its examples, prod has the layers base/ and
+// This file decides which keys make up each file of one environment. In its examples, prod has the layers base/ and
 // prod/. A key is a layer followed by a name: base/application.yaml has the name application.yaml.
 
 // Pair is a file of the base, with the overlays that override it under another name, as prod/application-prod.yaml
@@ -80,7 +80,7 @@ func (e *Environment) Names() (names []string) {
 	return names
 }
 
-// Sources returns the values to merge for some names: for app.yaml, those of base/app.yaml and prod/app.yaml, if they
+// Sources returns the values to merge for some names: for app.yaml, base/app.yaml and prod/app.yaml, if they
 // exist. It looks only in the given layers, so that a caller can compare just the layers that environments share.
 func (e *Environment) Sources(layers []string, names ...string) (sources []document.Part) {
 	for _, name := range names {

@@ -20,7 +20,7 @@ const (
 	// maxKeptBytes limits the lists of documents and pairs that one check builds. That is about 35,000 documents, more
 	// than a member checks within warningBudget.
 	maxKeptBytes = 16 << 20
-	// keptBytesStep is the size of each reservation for those lists. The first step needs none.
+	// keptBytesStep is the size of each reservation for those lists. The first MiB needs no reservation.
 	keptBytesStep = 1 << 20
 )
 
@@ -35,7 +35,7 @@ type checkMemory struct {
 	releases []func()
 }
 
-// reserve is a document.Reserve. A refusal takes time, so the check asks no more after the first one.
+// reserve is a document.Reserve. A denied reservation takes time, so the check makes no request after it.
 func (m *checkMemory) reserve(bytes int64) (func(), error) {
 	switch {
 	case m.member == nil:

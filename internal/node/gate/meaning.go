@@ -29,11 +29,11 @@ type writtenValue struct {
 	old *config.Entry
 }
 
-// surroundings has what all values of one write share.
+// surroundings is the context that all values of one write share.
 type surroundings struct {
 	view      *config.View
 	namespace string
-	// revision is the write's. A dry run has the view's revision, and its values in unwritten.
+	// revision is the write's revision. A dry run has the view's revision, and its values in unwritten.
 	revision  uint64
 	unwritten map[string]document.Part
 	bases     layered.BaseFinder

@@ -104,7 +104,7 @@ func (r *reader) isImporter() bool { return r.row.History.Kind == readertable.Im
 // isOperator reports whether the operator sends the reader's reports, as for an export or an importer.
 func (r *reader) isOperator() bool { return r.row.History.Kind.IsOperator() }
 
-// isSkipped reports whether the reader is an importer that asks the rollout to go on without it.
+// isSkipped reports whether the reader is an importer that asks the rollout to continue without it.
 func (r *reader) isSkipped() bool { return r.row.History.Skip != readertable.NoSkip }
 
 // sendsFacts reports whether the reader sends the header Conclave-Reader-Facts. Scripts and agents of 0.3.0

@@ -61,7 +61,7 @@ type tally struct {
 	deleted int
 	// silentOperator is an export or importer that has stopped reporting, or nil.
 	silentOperator *reader
-	// skippedImporter is an importer without which the rollout goes on, or nil. It is the first by name, so that the
+	// skippedImporter is an importer without which the rollout continues, or nil. It is the first by name, so that the
 	// status doesn't change with each report.
 	skippedImporter *reader
 

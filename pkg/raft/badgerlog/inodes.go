@@ -66,7 +66,7 @@ func (l *Log) checkInodeReserve() error {
 }
 
 // prepareInodes makes inodes available to Open, and finds out whether the file system counts them. Some don't, such as
-// Btrfs, and always report none as free. Open goes on to create files, so it can succeed only if that report is wrong.
+// Btrfs, and always report none as free. Open then creates files, so it can succeed only if that report is wrong.
 func (l *Log) prepareInodes() {
 	l.releaseSpareFiles()
 	l.inodesUncounted = l.freeInodes() == 0

@@ -77,7 +77,7 @@ func HasLayers(view *config.View, namespace string, channel *config.Channel) boo
 }
 
 // updateCount corrects an earlier count by the keys that have changed since. Otherwise one write to a base would make
-// each of its channels compare all keys again. ok is false if only countPendingKeys can tell, or is quicker.
+// each of its channels compare all keys again. ok is false if a full count is needed, or would be quicker.
 func updateCount(
 	view *config.View, namespace string, channel *config.Channel, earlier pendingCount,
 ) (pending, compared int, ok bool) {

@@ -60,7 +60,7 @@ const (
 // the operator, so such a reader fails only by saying so.
 func (k Kind) IsOperator() bool { return k == Export || k == Importer }
 
-// Skip says why a rollout goes on without an importer. Unlike a reader that leaves, the importer still needs the
+// Skip says why a rollout continues without an importer. Unlike a reader that leaves, the importer still needs the
 // release, so it stays in the list of readers that are behind.
 type Skip uint8
 

@@ -1,6 +1,6 @@
 // Package trialrule decides whether a workload can have a trial pod: an extra (canary) pod that runs new
 // configuration next to the workload's own pods. It also decides whether a workload's update is manual, and writes
-// and parses the sentence that reports that.
+// and parses the sentences that report a manual or blocked update.
 //
 // It promises one answer to "conclave protect", which reads manifests, and to the operator, which reads live objects.
 //

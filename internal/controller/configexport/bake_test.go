@@ -1,6 +1,7 @@
 package configexport
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -164,4 +165,27 @@ func TestRollbackToProvenContentIsNotUntried(t *testing.T) {
 	f.releasePair("a", "good")
 	f.advance(bake)
 	f.expectCount("TrialSkipped", 1)
+}
+
+// TestBlockedStatefulSetIsReported runs the real controllers. A pod hangs on a value that came with its template.
+func TestBlockedStatefulSetIsReported(t *testing.T) {
+	for name, next := range map[string][]any{
+		"rollback": {"settings", "good-0", "v0", "v0"},
+		"fix":      {"settings", "good-2", "v2", "v2"},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			r := newDeployRun(t)
+			r.do("chart", copyPerTemplate, helmTool, "StatefulSet")
+			r.do("deploy", "settings", "good-0", "v0", "v0")
+			r.do("expect-delivery")
+			r.do("deploy", "settings", "unready-1", "v1", "v1")
+			r.do("wait", time.Minute)
+			r.do("deploy", next...)
+			r.do("wait", time.Minute)
+			if got := r.verdict().Message; strings.Count(got, " delete pod ") != 1 {
+				t.Errorf("%s: the verdict is %q, want the command to delete the pod once", name, got)
+			}
+			r.do("expect-delivery")
+		})
+	}
 }

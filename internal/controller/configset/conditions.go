@@ -63,6 +63,11 @@ type delivery struct {
 // deliveryCondition returns the reason and message of the conditions Reconciling and Stalled, on which deploy
 // tools wait. It returns the zero value if the ConfigSet has neither. Unless ready is Synced, d has only exports.
 func deliveryCondition(set *v1.ConfigSet, ready configsync.ConditionReason, d delivery) configsync.ConditionReason {
+	return d.withStuckPod(deliveryVerdict(set, ready, d))
+}
+
+// deliveryVerdict is deliveryCondition without the warning about a pod that blocks an update.
+func deliveryVerdict(set *v1.ConfigSet, ready configsync.ConditionReason, d delivery) configsync.ConditionReason {
 	name := set.Spec.WaitFor
 	switch {
 	case name == "", ready.Reason == v1.ReasonReplaced:

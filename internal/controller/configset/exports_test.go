@@ -12,6 +12,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/trialrule"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -234,6 +235,62 @@ func TestDeliveringBeginsWithManualUpdate(t *testing.T) {
 		if got.Reason != v1.ReasonDelivering || !isInOrder || !strings.Contains(got.Message, c.remedy) {
 			t.Errorf("%s, %s: got %+v", c.state, message, got)
 		}
+	}
+}
+
+func TestDeliveryConditionNamesStuckPodOnce(t *testing.T) {
+	for _, newPodIsUnready := range []bool{false, true} {
+		pod := trialrule.StuckPod{Workload: "StatefulSet db.v2", Namespace: "shop", Name: "db.v2-0"}
+		pod.NewPodIsUnready = newPodIsUnready
+		for _, c := range []struct {
+			state    v1.DeliveryState
+			inStable bool
+			want     string
+		}{
+			{v1.DeliveryUpdating, false, v1.ReasonDelivering},
+			{v1.DeliveryUpdating, true, v1.ReasonDelivering},
+			{v1.DeliveryFailed, true, v1.ReasonContentRejected},
+			{v1.DeliveryComplete, true, v1.ReasonDelivered},
+		} {
+			export := deliveredExport()
+			export.Status.Delivery.State = c.state
+			export.Status.Conditions[0].Message = "ConfigMap web is current. " + pod.String() + " 2 of 3 pods work."
+			d := stableDelivery(export)
+			d.exports = append(d.exports, *export) // Two exports may restart one StatefulSet.
+			d.inStable = c.inStable
+			set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
+
+			got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d)
+			if got.Reason != c.want || strings.Count(got.Message, pod.String()) != 1 {
+				t.Errorf("%+v: deliveryCondition = %+v, want %s, and %q once", c, got, c.want, pod)
+			}
+		}
+	}
+}
+
+func TestLongVerdictNamesStuckPod(t *testing.T) {
+	pod := trialrule.StuckPod{Workload: "StatefulSet db", Namespace: "shop", Name: "db-10"}
+	export := deliveredExport()
+	export.Status.Delivery.State = v1.DeliveryUpdating
+	export.Status.Delivery.Message = strings.Repeat("A long cause. ", 100)
+	export.Status.Conditions[0].Message = pod.String()
+	set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
+
+	got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, stableDelivery(export))
+	if !strings.Contains(got.Message, pod.String()) {
+		t.Errorf("deliveryCondition = %+v, want %q", got, pod)
+	}
+}
+
+func TestStuckPodGivesNoVerdictWithoutWaitFor(t *testing.T) {
+	pod := trialrule.StuckPod{Workload: "StatefulSet db", Namespace: "shop", Name: "db-0"}
+	export := deliveredExport()
+	export.Status.Conditions[0].Message = pod.String()
+	set := new(v1.ConfigSet)
+
+	got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, stableDelivery(export))
+	if got != (configsync.ConditionReason{}) {
+		t.Errorf("deliveryCondition = %+v, want the zero value", got)
 	}
 }
 

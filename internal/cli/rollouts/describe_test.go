@@ -46,3 +46,15 @@ func TestAReadersRowShowsItsFactsAndPods(t *testing.T) {
 		}
 	}
 }
+
+// An importer rejects a candidate without a reason.
+func TestRejectionWithoutReasonNamesOnlyTheReader(t *testing.T) {
+	readers := &client.ChannelReaders{Total: 2, Rejected: 2, Rejections: []client.Rejection{
+		{Name: "configset:shop/cart"},
+		{Name: "web-0", Reason: "crash", ExitStatus: 1},
+	}}
+	want := "2 of 2 rejected (configset:shop/cart, web-0: crash with exit status 1)"
+	if got := describeFailures(readers); got != want {
+		t.Errorf("describeFailures = %q, want %q", got, want)
+	}
+}

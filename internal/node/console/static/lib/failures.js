@@ -19,7 +19,7 @@ const POLL_MS = 5000;
 
 /** Describes the failing readers, or returns '' if there are none. @param {ReaderCounts} counts */
 export function describeFailures({ total, rejected, silent, failOnStable, rejections = [] }) {
-  const names = rejections.map((reader) => `${reader.name}: ${rejectionReason(reader)}`);
+  const names = rejections.map((reader) => [reader.name, rejectionReason(reader)].filter(Boolean).join(': '));
   if (rejected > names.length) names.push('…');
   return [
     rejected > 0 && `${rejected} of ${total} rejected (${names.join(', ')})`,

@@ -146,18 +146,20 @@ func TestImportedValueBreaksOneService(t *testing.T) {
 	eventually(t, "[cart=accepted/current]", s.importers)
 
 	// A trial doesn't hold up the team's pipeline, and gives way to its change.
+	// That change must alter the program's file. Otherwise its rollout completes without a bake, and the trial resumes.
+	const ownChange = "prod/kafka.yaml: 'acks: all'"
 	s.shareMode("v2")
 	eventually(t, "[cart=applying/trying]", s.importers)
 	s.awaitImport(cart, "state:Trying")
 	s.equal("the verdict is Delivered", strings.Contains(s.field(cart, "status.conditions"), "reason:Delivered"), true)
-	s.service(s.shop, "cart", "prod/x: '2'")
-	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1 cart/prod/x=2")
+	s.service(s.shop, "cart", ownChange)
+	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1 cart/prod/kafka.yaml=acks: all")
 	eventually(t, "[cart=applying/behind]", s.importers)
 
 	s.await(s.shareMode("crash"), "Delivering", "can't try it now")
 	_, err := s.store.PromoteRollout(t.Context(), s.pay, "kafka", store.RolloutOptions{})
 	must(t, err)
-	s.await(s.service(s.shop, "cart", "prod/x: '2'"), "KeysWithdrawn",
+	s.await(s.service(s.shop, "cart", ownChange), "KeysWithdrawn",
 		"of the import "+s.pay+"/kafka", "override it in a later layer")
 	s.awaitBehindMetric("cart", 1)
 

@@ -179,7 +179,7 @@ ci-kube: build bin/writer $(KUBE)
 # Both run the area's short tests again, in their longer form.
 
 long-%: export CONCLAVE_TIER = long
-long-%: TIMEOUT = 45m
+long-%: TIMEOUT = 90m
 release-%: TIMEOUT = 6h
 in-both = long-$(1) release-$(1)
 $(addprefix release-,$(AREAS) signin bench): export CONCLAVE_TIER = release

@@ -16,16 +16,15 @@ var (
 	dotnetFile   = regexp.MustCompile(`(?i)(^|/)appsettings[^/]*\.json$`)
 )
 
-// FieldSet holds the fields and sections of a file.
-type FieldSet struct {
-	// normalize makes those spellings of a field equal that the set doesn't tell apart.
-	normalize        func(field string) string
-	fields, sections map[string]bool
-}
+// A spellingRule makes those spellings of a field equal that a reader doesn't tell apart.
+type spellingRule func(field string) string
 
-// NewFieldSet returns a set that finds a file's fields under every spelling that its framework accepts. Spring Boot
+// exactSpelling is the rule of a reader that finds each field only under its own spelling.
+func exactSpelling(field string) string { return field }
+
+// spellingRuleOf guesses a file's framework from its key and its fields, and returns that framework's rule. Spring Boot
 // reads /db/maxSize and /db.max-size as one field, and .NET /Db/Url and /db:URL. Others, such as Rails, don't.
-func NewFieldSet(key string, fields []ExplainedField) FieldSet {
+func spellingRuleOf(key string, fields []ExplainedField) spellingRule {
 	format := document.FileFormat(document.Part{Key: key})
 	isSpringField := func(field ExplainedField) bool { return springField.MatchString(field.Field) }
 	isQuarkusField := func(field ExplainedField) bool { return quarkusField.MatchString(field.Field) }
@@ -33,19 +32,25 @@ func NewFieldSet(key string, fields []ExplainedField) FieldSet {
 	switch {
 	case slices.ContainsFunc(fields, isQuarkusField): // Quarkus has Spring Boot's file names, but not its spellings.
 	case looksLikeSpring && (format == document.YAML || format == document.Properties):
-		return newFieldSet(fields, func(f string) string { return strings.ReplaceAll(springboot.RelaxedName(f), ".", "/") })
+		return func(field string) string { return strings.ReplaceAll(springboot.RelaxedName(field), ".", "/") }
 	case dotnetFile.MatchString(key):
-		return newFieldSet(fields, func(f string) string { return strings.ReplaceAll(strings.ToLower(f), ":", "/") })
+		return func(field string) string { return strings.ReplaceAll(strings.ToLower(field), ":", "/") }
 	}
-	return newExactFieldSet(fields)
+	return exactSpelling
 }
 
-// newExactFieldSet returns a set that finds each field only under its own spelling.
-func newExactFieldSet(fields []ExplainedField) FieldSet {
-	return newFieldSet(fields, func(field string) string { return field })
+// FieldSet holds the fields and sections of a file.
+type FieldSet struct {
+	normalize        spellingRule
+	fields, sections map[string]bool
 }
 
-func newFieldSet(fields []ExplainedField, normalize func(string) string) FieldSet {
+// NewFieldSet returns a set that finds a file's fields under every spelling that its framework accepts.
+func NewFieldSet(key string, fields []ExplainedField) FieldSet {
+	return newFieldSet(fields, spellingRuleOf(key, fields))
+}
+
+func newFieldSet(fields []ExplainedField, normalize spellingRule) FieldSet {
 	s := FieldSet{normalize: normalize, fields: make(map[string]bool, len(fields))}
 	normalized := make([]ExplainedField, len(fields))
 	for i, field := range fields {

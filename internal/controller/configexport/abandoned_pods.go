@@ -3,6 +3,7 @@ package configexport
 import "context"
 
 // mayHaveStuckPod reports whether an export with spec.rollout has a StatefulSet that lacks an available pod.
+// It is false if the export is paused or the operator may not restart workloads, because o.workloads is then empty.
 func (o *observed) mayHaveStuckPod() bool {
 	for name, w := range o.workloads {
 		if name.Kind == "StatefulSet" && w.hasMissingOrOutdatedPods() {

@@ -395,6 +395,25 @@ func TestRollbackReplacesBrokenPodOfStatefulSet(t *testing.T) {
 	}
 }
 
+func TestExportThatMayNotRestartDeletesNoPod(t *testing.T) {
+	for name, forbid := range map[string]func(*copyFixture){
+		"paused":      func(f *copyFixture) { f.export().Spec.ReconcilePolicy = v1.ReconcilePaused },
+		"no restarts": func(f *copyFixture) { f.controller.mayRestart = false },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := &copyFixture{fixture: newFixture(t, "StatefulSet", "")}
+			f.export().Spec.CopyOf = "original"
+			f.commit("good")
+			f.setImage("needy")
+			f.advance(bake)
+			forbid(f)
+			f.setImage("plain")
+			f.advance(bake)
+			f.expectCount("PodDeleted", 0)
+		})
+	}
+}
+
 func TestNewTemplateNamesRunningPodOfStatefulSet(t *testing.T) {
 	for _, storeErr := range []error{nil, errStoreDown} {
 		f := &copyFixture{fixture: newFixture(t, "StatefulSet", ""), storeErr: storeErr}

@@ -206,7 +206,7 @@ $(call in-both,operator): bin/runner $(KUBE)
 	@$(with-assets) $(GOTEST) -timeout $(TIMEOUT) -- $(OPERATOR_PACKAGES)
 
 # The race runs take all shipped packages but these. test/arch checks that none of them starts a goroutine.
-NO_GOROUTINES := api/% pkg/raft pkg/raft/rafttest pkg/raft/wire pkg/diskkey pkg/atomicfile internal/format/exchange internal/sizing internal/format/textfile
+NO_GOROUTINES := api/% pkg/raft internal/rafttest pkg/raft/wire internal/diskkey internal/atomicfile internal/format/exchange internal/sizing internal/format/textfile
 NO_GOROUTINES += internal/node/tour internal/controller/plan internal/controller/resources
 NO_GOROUTINES += internal/agent/verdict internal/controller/configchannel/decision internal/controller/configexport/trial
 NO_GOROUTINES += internal/controller/configexport/stamp internal/controller/configexport internal/controller/configset

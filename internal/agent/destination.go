@@ -13,7 +13,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/conclave-dev/conclave/pkg/atomicfile"
+	"github.com/conclave-dev/conclave/internal/atomicfile"
 )
 
 const (

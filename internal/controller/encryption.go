@@ -10,7 +10,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
-	"github.com/conclave-dev/conclave/pkg/diskkey"
+	"github.com/conclave-dev/conclave/internal/diskkey"
 )
 
 // observeKeySecret reads the user's Secret of disk encryption keys into o.KeySecret, and keeps only their

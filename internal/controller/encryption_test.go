@@ -14,7 +14,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
-	"github.com/conclave-dev/conclave/pkg/diskkey"
+	"github.com/conclave-dev/conclave/internal/diskkey"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 

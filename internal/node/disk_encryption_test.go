@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/diskkey"
 	"github.com/conclave-dev/conclave/internal/node/replicator"
-	"github.com/conclave-dev/conclave/pkg/diskkey"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 

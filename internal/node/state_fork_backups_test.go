@@ -12,7 +12,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/backup"
-	"github.com/conclave-dev/conclave/pkg/diskkey"
+	"github.com/conclave-dev/conclave/internal/diskkey"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/pkg/raft/rafttest"
+	"github.com/conclave-dev/conclave/internal/rafttest"
 )
 
 const (

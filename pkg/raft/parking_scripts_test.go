@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/pkg/raft/rafttest"
+	"github.com/conclave-dev/conclave/internal/rafttest"
 )
 
 // TestParkingStories replays scenarios in which members' states differ. Each file is meant to be read. go test

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/pkg/raft/rafttest"
+	"github.com/conclave-dev/conclave/internal/rafttest"
 )
 
 // TestStorageStories replays scenarios in which disks lose their log, fill up or hang. Each file is meant to be

@@ -9,7 +9,7 @@ import "slices"
 // testSupport has the rules for packages that only tests use. The rules of shipped packages don't allow
 // importing them.
 var testSupport = Rules{
-	"pkg/raft/rafttest": {
+	"internal/rafttest": {
 		May: slices.Concat([]string{"std", "./pkg/raft", "./pkg/raft/replica", "./pkg/raft/wire",
 			"github.com/cockroachdb/datadriven", "./internal/raftscript"}, goroutines),
 		Never: []Ban{{network, oneTransport}, {badger, oneStorage}, {storePackages, notTheStore}},
@@ -26,7 +26,7 @@ var testSupport = Rules{
 	},
 	"test/sim": {
 		May: slices.Concat([]string{"std", "./pkg/raft", "./pkg/raft/replica",
-			"./pkg/raft/rafttest", "./pkg/config", "./test/e2e/history",
+			"./internal/rafttest", "./pkg/config", "./test/e2e/history",
 			"./pkg/access"}, goroutines),
 		Never: []Ban{{network, "the network is simulated"}, {badger, "the disk is simulated"}},
 	},

@@ -10,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/conclave-dev/conclave/pkg/atomicfile"
+	"github.com/conclave-dev/conclave/internal/atomicfile"
 )
 
 // folder implements storage in a local directory.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/pkg/atomicfile"
+	"github.com/conclave-dev/conclave/internal/atomicfile"
 )
 
 const (

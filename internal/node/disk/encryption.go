@@ -15,8 +15,8 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/diskkey"
 	"github.com/conclave-dev/conclave/internal/node/metric"
-	"github.com/conclave-dev/conclave/pkg/diskkey"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 

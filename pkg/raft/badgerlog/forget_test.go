@@ -4,7 +4,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/conclave-dev/conclave/pkg/raft/rafttest"
+	"github.com/conclave-dev/conclave/internal/rafttest"
 )
 
 var _ rafttest.ForgetfulDisk = (*directory)(nil)

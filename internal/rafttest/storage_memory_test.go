@@ -5,8 +5,8 @@ import (
 	"io"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft"
-	"github.com/conclave-dev/conclave/pkg/raft/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 

@@ -33,8 +33,9 @@ var (
 	V090  = Release{"0.9.0", "6b7dcd9b7a483cb874cc70a475b8476fe52c5e75", 8}
 	V0100 = Release{"0.10.0", "39d7f3fe39f4df9da9c45395b1d70a65e8cd7b33", 9}
 	V0110 = Release{"0.11.0", "41ff4234dfc8971c240e8265de212ba6849db9d8", 9}
+	V0120 = Release{"0.12.0", "801d97fe8aeda840fa199e8fae03259f277c34d7", 9}
 	// All lists them, oldest first.
-	All = []Release{V010, V020, V030, V040, V050, V060, V070, V080, V090, V0100, V0110}
+	All = []Release{V010, V020, V030, V040, V050, V060, V070, V080, V090, V0100, V0110, V0120}
 )
 
 // Last returns the newest release.

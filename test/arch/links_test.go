@@ -12,7 +12,7 @@ import (
 	"testing/fstest"
 )
 
-// releasedLinks lists the links that the alerts and messages of released versions print.
+// releasedLinks lists the links that the alerts and messages of the latest release print.
 const releasedLinks = "test/arch/testdata/released_links.txt"
 
 var (
@@ -161,18 +161,13 @@ func TestIndexLinksToEveryPage(t *testing.T) {
 	}
 }
 
-// textAt returns the page or the section that a link leads to. An HTML anchor stands
-// before a link to the section's new place.
+// textAt returns the page or the section that a link leads to.
 func textAt(t *testing.T, link string) string {
 	t.Helper()
 	file, anchor, _ := strings.Cut(link, "#")
 	page := readPage(t, file)
 	if anchor == "" {
 		return page
-	}
-	if moved := regexp.MustCompile(`<a name="` + anchor + `"></a>\[[^\]]+\]\(([^)]+)\)`).
-		FindStringSubmatch(page); moved != nil {
-		return textAt(t, path.Join(path.Dir(file), moved[1]))
 	}
 	// The first part is what precedes the first heading.
 	sections := heading.Split(fencedCode.ReplaceAllString(page, ""), -1)
@@ -185,13 +180,13 @@ func textAt(t *testing.T, link string) string {
 func TestReleasedLinksLeadToTheirText(t *testing.T) {
 	followed := 0
 	for line := range strings.Lines(readPage(t, releasedLinks)) {
-		fields := strings.SplitN(strings.TrimSpace(line), " ", 3)
-		if len(fields) < 3 || fields[0] == "#" {
+		fields := strings.SplitN(strings.TrimSpace(line), " ", 2)
+		if len(fields) < 2 || fields[0] == "#" {
 			continue
 		}
 		followed++
-		if version, link, text := fields[0], fields[1], fields[2]; !strings.Contains(textAt(t, link), text) {
-			t.Errorf("version %s prints %s, which no longer leads to %q", version, link, text)
+		if link, text := fields[0], fields[1]; !strings.Contains(textAt(t, link), text) {
+			t.Errorf("the latest release prints %s, which no longer leads to %q", link, text)
 		}
 	}
 	if followed < 60 {

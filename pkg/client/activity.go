@@ -23,8 +23,7 @@ type ActivityOptions struct {
 	Values bool
 	// Wait makes the request a long poll: the node waits up to this long for a matching revision after After.
 	Wait time.Duration
-	// Events adds the events of rollouts, schemas and access rules. Nodes before 0.4.0 refuse
-	// it, and a store has events from feature level 6 on.
+	// Events adds the events of rollouts, schemas and access rules.
 	Events bool
 	// Kind is a comma-separated list of the ActivityKinds to return. It implies Events.
 	Kind string

@@ -178,8 +178,7 @@ func (c *Cache) Age() time.Duration {
 // that long ago, not counting the network delay of the watch's last bookmark. It stays below about 12 s while
 // the cache follows a current member. Unlike Age, it grows without a quorum.
 //
-// It is Unproven until the store has sent the keys, also after Restore. Nodes up to 0.5.0 report their staleness
-// only when a watch connects, so with them it grows from then on.
+// It is Unproven until the store has sent the keys, also after Restore.
 func (c *Cache) Staleness() time.Duration {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

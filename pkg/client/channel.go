@@ -11,7 +11,7 @@ import (
 )
 
 // Channel names the release that the readers of a prefix get. RenderOptions.Channel reads
-// it. Channels need feature level 5.
+// it.
 type Channel struct {
 	Name string `json:"name"`
 	// Revision is the revision of the channel's last change.
@@ -28,7 +28,7 @@ type Channel struct {
 	// Rollout is the running or last rollout, or nil before the first.
 	Rollout *Rollout `json:"rollout,omitempty"`
 	// LayerWarnings name each layer without live keys, and a base that is the last layer. Lists of channels omit
-	// them, and so do nodes of 0.9.0 and earlier.
+	// them.
 	LayerWarnings []string `json:"layerWarnings,omitempty"`
 }
 
@@ -105,8 +105,7 @@ func (c *Client) Channels(ctx context.Context, namespace string, o ChannelOption
 }
 
 // SetChannel creates a channel or replaces its policy. An equal policy writes nothing, so the call is safe to
-// repeat. A running rollout continues under the new policy, but keeps its steps. Below feature level 6, changing
-// the steps during a rollout gives CodeChannelState.
+// repeat. A running rollout continues under the new policy, but keeps its steps.
 func (c *Client) SetChannel(
 	ctx context.Context, namespace, name string, policy ChannelPolicy, o ChannelWriteOptions,
 ) (*Channel, error) {

@@ -16,7 +16,7 @@ type ChannelSummary struct {
 	PendingKeys int `json:"pendingKeys"`
 	// PendingLayers is set if that release doesn't record Policy.Layers, as after a layer was dropped or moved.
 	PendingLayers bool `json:"pendingLayers,omitempty"`
-	// Readers is nil if the leader didn't answer in time, or runs 0.6.0 or older.
+	// Readers is nil if the leader didn't answer in time.
 	Readers *ChannelReaders `json:"readers,omitempty"`
 }
 
@@ -52,8 +52,7 @@ type ChannelSummaryOptions struct {
 }
 
 // ChannelSummaries returns the channels that the caller may read, sorted by namespace and name. It reads up to
-// 1,000 per request, so a longer list may span several revisions. A member of 0.6.0 or older answers
-// CodeNoEndpoint.
+// 1,000 per request, so a longer list may span several revisions.
 func (c *Client) ChannelSummaries(ctx context.Context, o ChannelSummaryOptions) ([]ChannelSummary, error) {
 	list := call{method: http.MethodGet, path: "/v1/channels", query: url.Values{"limit": {"1000"}}}
 	for name, value := range map[string]string{"namespace": o.Namespace, "channel": o.Name, "prefix": o.Prefix} {

@@ -71,7 +71,7 @@ func (c *Client) Check(ctx context.Context, txn Txn) (*CheckResult, error) {
 }
 
 // CheckSchemas validates the puts in txn.Then against every schema that covers their keys. It needs only the read
-// permission on those keys. Nodes up to 0.6.0 return CodeUnsupported or CodeNoEndpoint.
+// permission on those keys.
 func (c *Client) CheckSchemas(ctx context.Context, txn Txn) (*CheckResult, error) {
 	return c.check(ctx, txn, url.Values{"schemas-only": {"1"}})
 }

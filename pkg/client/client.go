@@ -57,8 +57,7 @@ type Options struct {
 	// instead. Calls may overlap and must not block.
 	OnWarning func(warning string)
 	// OnPending, if not nil, is called after a write for each channel whose readers won't see the write until a
-	// rollout. Nodes from 0.4.0 on report the channels that the caller may read. Calls may overlap and must not
-	// block.
+	// rollout. Nodes report only the channels that the caller may read. Calls may overlap and must not block.
 	OnPending func(namespace, channel, prefix string)
 	// Token, TokenFile or TokenFunc gives the bearer token; set at most one. The client
 	// sends it only to Endpoints, and follows no redirect.

@@ -57,7 +57,7 @@ func (s CopySource) String() string {
 		text += fmt.Sprintf(", channel %q", s.Channel)
 	}
 	if len(s.Keys) == 0 && s.Profile == "" && s.Separator == "" {
-		return text // The agent names its copies by this text, so it must stay as in 0.2.0.
+		return text // The agent names its copies by this text, so another text would lose them.
 	}
 	return text + fmt.Sprintf(", keys %q, profile %q, separator %q", s.Keys, s.Profile, s.Separator)
 }

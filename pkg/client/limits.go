@@ -22,11 +22,11 @@ type Limit struct {
 
 // Limits returns the limits that the caller may see, the fullest first. It lists the fullest of each kind, and up
 // to 20 that are nearly full. namespace, unless empty, omits the limits of other namespaces. A node answers from its
-// own state, even without a quorum. Nodes of 0.9.0 and older return CodeUnsupported.
+// own state, even without a quorum.
 //
 // If the caller may read a key of namespace, the result also has undo_transaction and undo_batches. Their Limit is
 // how many bytes of history a delete may take, in one transaction or in several, for the history to keep it for a
-// rollback. Their Used is 0. Nodes up to 0.10.0 omit them.
+// rollback. Their Used is 0.
 func (c *Client) Limits(ctx context.Context, namespace string) ([]Limit, error) {
 	query := url.Values{"limits": {"1"}}
 	if namespace != "" {

@@ -11,8 +11,8 @@ const (
 	// compactPageType is the media type of a page with lengths and raw bytes, which takes a fraction of JSON's time to
 	// decode. internal/node/httpapi/routes_keys_compact.go defines the format.
 	compactPageType = "application/vnd.conclave.page.v1"
-	// acceptedPageTypes is the Accept header of a list request. It includes JSON, because nodes up to 0.10.0 send only
-	// JSON.
+	// acceptedPageTypes is the Accept header of a list request. It includes JSON, which is the default of
+	// the API, and so what callers' test doubles send.
 	acceptedPageTypes = compactPageType + ", application/json;q=0.9"
 	// compactEntryBytesMin is the size of an entry whose six fields have one byte each.
 	compactEntryBytesMin = 6

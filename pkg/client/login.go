@@ -12,8 +12,7 @@ type Login struct {
 	Scopes   []string `json:"scopes,omitempty"`
 }
 
-// Login returns the cluster's sign-in settings. It needs no credentials. Nodes of version 0.2.0 and older don't
-// have the route.
+// Login returns the cluster's sign-in settings. It needs no credentials.
 func (c *Client) Login(ctx context.Context) (*Login, error) {
 	return fetch[Login](ctx, c, call{method: http.MethodGet, path: "/v1/login"})
 }

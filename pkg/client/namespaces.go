@@ -9,7 +9,6 @@ import (
 
 // Namespaces returns the namespaces that have keys, schemas or settings, sorted
 // by name. It reads 1,000 per request, so a longer list may span several revisions.
-// An older member answers CodeNoEndpoint.
 func (c *Client) Namespaces(ctx context.Context, o ReadOptions) ([]NamespaceUsage, error) {
 	list := call{method: http.MethodGet, path: "/v1/namespaces", query: url.Values{"limit": {"1000"}}}
 	o.addToQuery(list.query)

@@ -53,7 +53,7 @@ const (
 )
 
 // Purge permanently removes a namespace's history: its replaced and deleted values, and the writers' reasons.
-// Current values, releases and channels stay. It needs the "access" permission and feature level 5. The members
+// Current values, releases and channels stay. It needs the "access" permission. The members
 // rewrite their disks afterwards; see PurgeStatus. After an unknown outcome, call it again.
 func (c *Client) Purge(ctx context.Context, namespace string) (*PurgeResult, error) {
 	path, err := namespacePath("/v1/purge", namespace)

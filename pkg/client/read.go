@@ -53,8 +53,7 @@ type ReadOptions struct {
 	// A read with Revision, Release or a Cursor chooses its state, which may therefore be older. If a release's
 	// name was used again, the fallback may return the deleted release.
 	//
-	// Follow, Poll and WaitRender use it only for the first document. Other reads ignore it, as do
-	// nodes up to 0.5.0.
+	// Follow, Poll and WaitRender use it only for the first document. Other reads ignore it.
 	StaleIfError time.Duration
 }
 

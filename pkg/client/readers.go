@@ -101,8 +101,7 @@ type ReaderPage struct {
 	Documents []DocumentReaders `json:"documents,omitempty"`
 }
 
-// Readers returns a page of the readers that reported in the last 10 minutes. A member of
-// 0.2.0 answers CodeNoEndpoint.
+// Readers returns a page of the readers that reported in the last 10 minutes.
 func (c *Client) Readers(ctx context.Context, namespace string, o ReadersOptions) (*ReaderPage, error) {
 	if namespace == "" {
 		return nil, errors.New("client: a namespace is needed")

@@ -14,9 +14,6 @@ type reasonKey struct{}
 
 // WithReason returns a context under which every write records a reason in history, like a commit message. A
 // reason is one line of UTF-8. An empty reason isn't recorded.
-//
-// Below feature level 5, a write with a reason fails with CodeFeatureLevel. Nodes of 0.2.0
-// and earlier ignore the reason.
 func WithReason(ctx context.Context, reason string) context.Context {
 	return context.WithValue(ctx, reasonKey{}, reason)
 }

@@ -23,8 +23,8 @@ type Release struct {
 	Time   time.Time `json:"time"`
 	Author string    `json:"by,omitempty"`
 	Keys   int       `json:"keys"`
-	// Bytes is the size of the release as a full copy. From feature level 9, the quotas count a version that several
-	// releases share only once, so deleting the release may free less.
+	// Bytes is the size of the release as a full copy. The quotas count a version that several releases share
+	// only once, so deleting the release may free less.
 	Bytes int64 `json:"bytes"`
 	// Layers, unless empty, are the only folders within Prefix that the release holds.
 	Layers LayerList `json:"layers,omitempty"`
@@ -57,9 +57,8 @@ type DeleteReleaseOptions struct {
 	IdempotencyKey string
 }
 
-// MakeRelease makes a release and returns the revision of that write. It needs
-// feature level 4. It returns CodeReleaseExists if the name is taken, and ErrNotFound if
-// the prefix has no keys. After an error, see Error.Outcome.
+// MakeRelease makes a release and returns the revision of that write. It returns CodeReleaseExists if the name is
+// taken, and ErrNotFound if the prefix has no keys. After an error, see Error.Outcome.
 func (c *Client) MakeRelease(
 	ctx context.Context, namespace, name string, o MakeReleaseOptions,
 ) (revision uint64, err error) {

@@ -22,8 +22,8 @@ type RevertResult struct {
 }
 
 // Revert undoes one revision, as a new revision. If one of its keys no longer has the value that the revision
-// wrote, Revert changes nothing and returns ErrChanged, which names the key. It needs feature level 5. After an
-// error, see Error.Outcome.
+// wrote, Revert changes nothing and returns ErrChanged, which names the key. After an error,
+// see Error.Outcome.
 func (c *Client) Revert(
 	ctx context.Context, namespace string, revision uint64, o RevertOptions,
 ) (*RevertResult, error) {
@@ -69,7 +69,7 @@ type RevertChange struct {
 	// Merged is set if a three-way merge resolves the conflict: it is Before without the revision's change.
 	// Revert still fails, so write Merged in a Txn that requires Before's revision.
 	Merged *Entry `json:"merged,omitempty"`
-	// Refusal says why the conflict can't be merged. Nodes up to 0.4.0 leave it empty.
+	// Refusal says why the conflict can't be merged.
 	Refusal string `json:"refusal,omitempty"`
 }
 

@@ -19,8 +19,8 @@ type Settings struct {
 	HistoryRevisions uint64 `json:"historyRevisions,omitempty"`
 	HistoryBytes     int64  `json:"historyBytes,omitempty"`
 	// HistoryVersions is how many of a key's last writes can still be read and reverted after history has pruned
-	// them, from 0 to 10. It needs feature level 9. It is nil until it is set: a key then keeps three writes, or
-	// none if HistoryAgeMillis is below its default.
+	// them, from 0 to 10. It is nil until it is set: a key then keeps three writes, or none if
+	// HistoryAgeMillis is below its default.
 	HistoryVersions *uint64 `json:"historyVersions,omitempty"`
 	// IdempotencyWindowMillis is the minimum time for which the store remembers an
 	// idempotency key and its write's result.

@@ -65,8 +65,7 @@ type HistoryShare struct {
 	Floor uint64 `json:"floor"`
 }
 
-// HistoryShares returns the 100 namespaces with the most history, largest first. Members of 0.2.0 refuse this
-// request and HistoryShare with CodeUnsupported.
+// HistoryShares returns the 100 namespaces with the most history, largest first.
 func (c *Client) HistoryShares(ctx context.Context, o ReadOptions) ([]HistoryShare, error) {
 	var usage struct{ History []HistoryShare }
 	if _, err := c.read(ctx, call{path: "/v1/usage", query: url.Values{"history": {"1"}}}, o, &usage); err != nil {
@@ -97,8 +96,7 @@ type UsageParts struct {
 	ArchiveBytes int64 `json:"archiveBytes"`
 }
 
-// UsageParts returns the parts of a namespace's usage, or of the store's if namespace is empty. Members of 0.9.0 or
-// older refuse the request with CodeUnsupported.
+// UsageParts returns the parts of a namespace's usage, or of the store's if namespace is empty.
 func (c *Client) UsageParts(ctx context.Context, namespace string, o ReadOptions) (*UsageParts, error) {
 	path := "/v1/usage"
 	if namespace != "" {

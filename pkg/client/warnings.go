@@ -9,7 +9,7 @@ import (
 type WarningOptions struct {
 	// Fields asks for the field warnings: a field changes its kind, an overlay still sets a field that has left its
 	// base, or a file loses most of its fields. Check returns them as findings of the kind field. A write may take up
-	// to 0.5 s longer. Nodes up to 0.10.0 ignore it.
+	// to 0.5 s longer.
 	Fields bool
 	// Strict adds a warning if the node skips a part of that check, as for a large file.
 	Strict bool

@@ -24,7 +24,7 @@ type WithdrawnChange struct {
 }
 
 // Withdrawn returns the withdrawn or undone changes that StartRollout with the same options would bring back.
-// StartRollout itself passes the warning to Options.OnWarning. Nodes of 0.4.0 and earlier refuse the request.
+// StartRollout itself passes the warning to Options.OnWarning.
 func (c *Client) Withdrawn(ctx context.Context, namespace, channel string, o StartOptions) (*Withdrawn, error) {
 	get, err := channelCall(http.MethodGet, "/v1/channels", o.Prefix, namespace, channel)
 	if err != nil {

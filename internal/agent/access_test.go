@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -65,10 +66,14 @@ func TestClusterIDNeedsNoSecondRequest(t *testing.T) {
 	defer server.Close()
 	c, err := client.New(client.Options{Endpoints: []string{server.URL}, HTTPClient: server.Client()})
 	must(t, err)
-	document, err := c.Render(t.Context(), "pay", client.RenderOptions{})
-	must(t, err)
-	if got := clusterID(t.Context(), c, document); got != "c1" {
-		t.Errorf("clusterID = %q, want c1", got)
+	ctx, cancel := context.WithCancel(t.Context())
+	results := make(chan readResult)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	running.Go(func() { follow(ctx, c, request{namespace: "pay"}, new(sharedVerdict), results) })
+	if got := <-results; got.err != nil || got.document.ClusterID != "c1" {
+		t.Errorf("follow sent %+v and error %v, want the cluster ID c1", got.document, got.err)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/agent/verdict"
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -258,14 +259,14 @@ func (a *Agent) loop(ctx context.Context, results <-chan readResult) int {
 // A schedule says when a step runs next. The zero value means never.
 type schedule struct {
 	due <-chan time.Time
-	// backoff is the last retry delay. It is 0 unless the last attempt failed.
-	backoff time.Duration
+	// backoff is nil unless the last attempt failed.
+	backoff *bounded.Backoff
 }
 
 func (s *schedule) isSet() bool { return s.due != nil }
 
 // isRetry reports whether the step has failed, and awaits another attempt.
-func (s *schedule) isRetry() bool { return s.backoff > 0 }
+func (s *schedule) isRetry() bool { return s.backoff != nil }
 
 // retryIf schedules a retry with exponential backoff if failed is set, and otherwise clears the schedule.
 func (s *schedule) retryIf(failed bool) {
@@ -273,6 +274,8 @@ func (s *schedule) retryIf(failed bool) {
 		*s = schedule{}
 		return
 	}
-	s.backoff = min(max(2*s.backoff, time.Second), time.Minute)
-	s.due = time.After(s.backoff)
+	if s.backoff == nil {
+		s.backoff = &bounded.Backoff{Min: time.Second, Max: time.Minute}
+	}
+	s.due = time.After(s.backoff.Next())
 }

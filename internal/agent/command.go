@@ -90,8 +90,8 @@ func shellSyntax(line string, words []string) string {
 }
 
 // warnOfShellSyntax logs a warning for shell syntax in a command that runs without a shell. Syntax such as $NAME or *
-// isn't an error, because the program may expect these characters. Earlier versions of the agent also accepted them, so
-// an error would stop working pods after an upgrade. The log omits the arguments, which may hold a password.
+// isn't an error, because the program may expect these characters. The log omits the arguments, which
+// may hold a password.
 func (a *Agent) warnOfShellSyntax() {
 	warn := func(where slog.Attr, syntax string) {
 		if syntax != "" {

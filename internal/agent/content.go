@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/layered"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -41,7 +40,6 @@ func (a *Agent) toContent(received receivedDocument) (*content, error) {
 	if err := previous.checkNothingLost(doc); err != nil {
 		return nil, err
 	}
-	a.warnOfUnusedNames(doc)
 	c, err := a.convert(doc)
 	if err != nil {
 		return nil, err
@@ -83,7 +81,7 @@ func (a *Agent) convert(doc *client.Copy) (*content, error) {
 type layerSummary struct {
 	// prefixes are the layers, the base first.
 	prefixes []string
-	// keyCounts counts the keys in each layer. Older nodes send no counts.
+	// keyCounts counts the keys in each layer.
 	keyCounts []int
 	// mergedFiles lists the stored files that --key matched, such as base/app.yaml and prod/app.yaml for --key
 	// app.yaml.
@@ -114,27 +112,6 @@ func hasVariables(doc *client.Copy) bool {
 	return document.Format(doc.Source.Format).HasVariables() && len(bytes.TrimSpace(doc.Document)) > 0
 }
 
-// warnOfUnusedNames warns of a --prefix, --overlay or --key that matches no stored key, and so may be
-// misspelled. That isn't an error, because an overlay such as prod/ may have nothing to override yet. Newer
-// nodes send the same warning, which Warn logs only once.
-func (a *Agent) warnOfUnusedNames(doc *client.Copy) {
-	prefixes := prefixesOf(doc)
-	coverage := document.Coverage{
-		Prefix:   prefixes[0],
-		Overlays: prefixes[1:],
-		Files:    doc.Source.Keys,
-		Counts:   doc.Keys,
-		Sources:  doc.Sources,
-	}
-	readsRelease := doc.Source.Channel != "" || doc.Source.Release != ""
-	if readsRelease && len(coverage.Files) > 0 {
-		coverage.Counts = nil // Only the node knows whether a release's layer has other files.
-	}
-	for _, warning := range layered.CoverageWarnings(coverage) {
-		a.Warn(warning)
-	}
-}
-
 // checkNothingLost returns an error if a document lacks a file or a layer that the previous one had.
 func (previous layerSummary) checkNothingLost(doc *client.Copy) error {
 	if usesKeyFlag(doc) {
@@ -162,7 +139,7 @@ func (previous layerSummary) checkNoFileDeleted(doc *client.Copy) error {
 func (previous layerSummary) checkNoLayerEmptied(doc *client.Copy) error {
 	keyCounts := doc.Keys
 	prefixIsEmpty := len(keyCounts) > 0 && keyCounts[0] == 0
-	// Older nodes send no counts, so test the text too.
+	// A saved copy may lack the counts, so test the text too.
 	text := bytes.TrimSpace(doc.Document)
 	textIsEmpty := len(text) == 0 || string(text) == "{}"
 	prefixes := prefixesOf(doc)

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"log/slog"
 	"strings"
 	"testing"
 
@@ -24,22 +23,6 @@ func TestAnEmptiedFileRemovesNoVariables(t *testing.T) {
 	must(t, a.receive(t.Context(), read("A='1'\n")))
 	expectError(t, a.receive(t.Context(), read("")), "no longer have any field")
 	expectText(t, o.To, "A='1'\n")
-}
-
-func TestAMisspelledKeyOrPrefixIsWarnedOf(t *testing.T) {
-	a, err := build(Options{To: t.TempDir() + "/out", Render: client.RenderOptions{
-		Prefix: "bsae/", Overlays: client.Overlay("prod/"), Keys: client.Keys("app.json", "app.Prodution.json"),
-	}})
-	must(t, err)
-	var log strings.Builder
-	a.log = slog.New(slog.NewTextHandler(&log, nil))
-	must(t, a.receive(t.Context(), readResult{document: &client.Copy{
-		Source: a.copies.source, Document: []byte("{}"), Keys: []int{0, 1}, Sources: []string{"prod/app.json"},
-	}}))
-	if got := log.String(); strings.Count(got, "is in no layer") != 1 ||
-		!strings.Contains(got, `Prodution.json\" is in no layer`) || !strings.Contains(got, `bsae/\" has none`) {
-		t.Errorf("log:\n%s", got)
-	}
 }
 
 func TestShortFormNoticesLostLayer(t *testing.T) {

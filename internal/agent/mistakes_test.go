@@ -62,25 +62,14 @@ func TestAMistypedOverlayIsLoggedOnce(t *testing.T) {
 	a.log = slog.New(slog.NewTextHandler(&log, nil))
 	for _, text := range []string{"1", "2"} {
 		must(t, a.receive(t.Context(), readResult{
-			document: &client.Copy{Source: a.copies.source, Document: []byte(text), Keys: []int{1, 1, 0}},
+			document: &client.Copy{
+				Source: a.copies.source, Document: []byte(text), Keys: []int{1, 1, 0},
+				Warnings: []string{`overlay "typo/" matches no key; check its spelling`},
+			},
 		}))
 	}
 	if got := log.String(); strings.Count(got, "matches no key") != 1 || !strings.Contains(got, `overlay \"typo/\"`) {
 		t.Errorf("want one warning, about typo/:\n%s", got)
-	}
-}
-
-func TestAnOverlayWithoutItsBaseIsLogged(t *testing.T) {
-	render := client.RenderOptions{Prefix: "base/", Overlays: client.Overlay("prod/"), Keys: client.Keys("app-prod.json")}
-	a, err := build(Options{To: t.TempDir() + "/out", Render: render})
-	must(t, err)
-	var log strings.Builder
-	a.log = slog.New(slog.NewTextHandler(&log, nil))
-	must(t, a.receive(t.Context(), readResult{document: &client.Copy{
-		Source: a.copies.source, Document: []byte(`{"a":1}`), Keys: []int{0, 1}, Sources: []string{"prod/app-prod.json"},
-	}}))
-	if got := log.String(); !strings.Contains(got, "add the file that it overrides") || strings.Contains(got, "spelling") {
-		t.Errorf("want only the advice to add the base:\n%s", got)
 	}
 }
 

@@ -3,10 +3,13 @@
 package agent
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/gofrs/flock"
 )
 
 var signalsByName = map[string]os.Signal{
@@ -36,41 +39,12 @@ func (p *process) signalGroup(s os.Signal) bool {
 // groupRuns reports whether the program's process group has a member that has not exited.
 func (p *process) groupRuns() bool { return syscall.Kill(-p.Pid, 0) == nil && !onlyZombies(p.Pid) }
 
-// lockDirectory waits for an advisory lock on a directory. If locking fails, it continues without the lock.
-func lockDirectory(name string) (unlock func()) {
-	dir, err := os.Open(name)
-	if err != nil {
-		return func() {}
-	}
-	_ = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX)
-	return func() { _ = dir.Close() }
-}
-
-// holdLock creates a file, and holds a shared lock on it until unlock is called or the process ends. If that
-// fails, as in a read-only folder, it continues without the lock.
-func holdLock(name string) (unlock func()) {
-	file, err := os.OpenFile(name, os.O_RDONLY|os.O_CREATE, 0o600)
-	if err != nil {
-		return func() {}
-	}
-	_ = syscall.Flock(int(file.Fd()), syscall.LOCK_SH)
-	return func() { closeLock(file) }
-}
-
 // isLocked reports whether a process may be holding the lock of holdLock.
 func isLocked(name string) bool {
-	file, err := os.OpenFile(name, os.O_RDWR, 0) // NFS grants an exclusive lock only to a writer.
-	if err != nil {
-		return os.IsPermission(err) // The file is another user's.
-	}
-	defer closeLock(file)
-	return syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil
-}
-
-// closeLock unlocks a file before it closes it, because a child that is just starting shares the descriptor.
-func closeLock(file *os.File) {
-	_ = syscall.Flock(int(file.Fd()), syscall.LOCK_UN)
-	_ = file.Close()
+	lock := flock.New(name, flock.SetFlag(os.O_RDWR)) // NFS grants an exclusive lock only to a writer.
+	defer func() { _ = lock.Unlock() }()
+	isFree, err := lock.TryLock()
+	return !isFree && !errors.Is(err, fs.ErrNotExist)
 }
 
 // reapOrphans reaps every exited child until stop is called, if the agent is PID 1.

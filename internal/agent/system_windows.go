@@ -19,18 +19,8 @@ func (*process) signalGroup(os.Signal) bool { return false }
 
 func (*process) groupRuns() bool { return false }
 
-func lockDirectory(string) (unlock func()) { return func() {} }
-
-// holdLock creates a file, and keeps it open until unlock is called or the process ends.
-func holdLock(name string) (unlock func()) {
-	file, err := os.OpenFile(name, os.O_RDONLY|os.O_CREATE, 0o600)
-	if err != nil {
-		return func() {}
-	}
-	return func() { _ = file.Close() }
-}
-
-// isLocked reports whether a process may have a file open, by opening it without sharing.
+// isLocked reports whether a process may have a file open, by opening it without sharing. It doesn't test the lock,
+// because an agent of 0.12.0 keeps the file open without one.
 func isLocked(name string) bool {
 	path, err := syscall.UTF16PtrFromString(name)
 	if err != nil {

@@ -100,7 +100,6 @@ func TestPatchChecksEveryEarlierLayer(t *testing.T) {
 	g.want("put shop base/app.yaml -", "hosts: [a, b]\npoolSize: 1\nlog.level: info\ncodes: []\n", 0, "")
 	g.want("put shop prod/app.yaml -", "region: p\ncodes: {'404': a}\n", 0, "")
 	g.want("put shop eu/app.yaml -", "name: eu\n", 0, "")
-	g.want("settings set --feature-level 8", "", 0, "")
 	g.want("channel set shop eu --layer base/ --layer prod/ --layer eu/", "", 0, "")
 	const patch = "patch shop eu/app.yaml - --if-match *"
 	g.want(patch, `{"hosts[0]": "z"}`, exitFailure, `is a list in "base/app.yaml"`)

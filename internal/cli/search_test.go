@@ -54,7 +54,6 @@ func TestSearchRefusesBadArguments(t *testing.T) {
 
 func TestSearchShowsNothingSensitive(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("settings set --feature-level 5", "", 0, "")
 	g.want("put pay secrets/db --value db=hunter2", "", 0, "")
 	g.want("put shop secrets/db --value db=public", "", 0, "")
 	g.want("access sensitive add pay secrets/", "", 0, "")

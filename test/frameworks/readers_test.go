@@ -44,13 +44,13 @@ type set struct {
 	Mode string
 }
 
-func (s set) render(level uint64) (document.Result, error) {
+func (s set) render() (document.Result, error) {
 	var parts []document.Part
 	for _, source := range s.Sources {
 		parts = append(parts, document.Part{Key: source.Name, MediaType: "text/plain", Value: []byte(source.Text)})
 	}
 	return new(document.Workspace).RenderFile(parts, document.FileOptions{
-		Format: s.Format, Profile: s.Profile, Separator: s.Separator, KeepCase: s.Separator != "", FeatureLevel: level,
+		Format: s.Format, Profile: s.Profile, Separator: s.Separator, KeepCase: s.Separator != "",
 	})
 }
 
@@ -118,7 +118,7 @@ func (r reader) setsToRun(t *testing.T) (sets []set) {
 
 func casesOf(sets []set) (cases []mergeCase) {
 	for _, s := range sets {
-		result, err := s.render(document.NewestCorrections)
+		result, err := s.render()
 		cases = append(cases, mergeCase{set: s, result: result, refusal: err})
 	}
 	return cases
@@ -222,31 +222,6 @@ func checkVerdicts(t *testing.T, cases []mergeCase, limit int) (valid, needless 
 		t.Name(), valid, equal, warned, refused, needless, silent)
 	t.Logf("needless warnings: %v", causes)
 	return valid, needless
-}
-
-func TestEveryCorrectionIsAnnouncedBelowItsLevel(t *testing.T) {
-	for level, wantKinds := range map[uint64]int{6: 6, 7: 2} {
-		kinds := map[string]int{}
-		for _, r := range readers {
-			for i, s := range r.generated(recordedSets) {
-				before, err := s.render(level - 1)
-				after, refusal := s.render(level)
-				if err != nil || (refusal == nil && string(before.Bytes) == string(after.Bytes)) {
-					continue
-				}
-				_, kind, announced := strings.Cut(strings.Join(before.Warnings, "\n"),
-					fmt.Sprintf("from feature level %d, ", level))
-				if !announced {
-					t.Fatalf("%s, set %d changes unannounced at level %d from\n%s\n%s",
-						r.name, i, level, before.Bytes, mergeCase{set: s, result: after, refusal: refusal})
-				}
-				kinds[kind[:min(len(kind), 20)]]++
-			}
-		}
-		if len(kinds) < wantKinds {
-			t.Errorf("the sets cover only these corrections of level %d: %v", level, kinds)
-		}
-	}
 }
 
 // writeCases writes N/sources/ and N/merged/ for each case, and a line of index: N, profile,

@@ -32,7 +32,7 @@ type DeclaredSchema struct {
 }
 
 // allKeys names the entry of spec.schemas that covers all keys. So does "", but kustomize can't patch a map with an
-// empty key. Unlike "*", it was never a valid prefix, so an older operator refuses it instead of checking nothing.
+// empty key.
 const allKeys = "."
 
 // SchemaPrefix returns the prefix that an entry of spec.schemas covers, relative to the ConfigSet's prefix.

@@ -62,8 +62,7 @@ func (r Reader) Properties(text []byte) error {
 //
 //   - s.Spring is Spring Boot's rule. The line isn't indented, doesn't directly follow a comment with the same
 //     marker, and is the last comment before the assignment. So the dashes that underline "# Title" don't count.
-//   - s.Exact is the rule of older Conclave releases, which renders at older feature levels still follow. Any
-//     "#---" without trailing white space counts.
+//   - s.Exact is set for any "#---" without trailing white space.
 func (s *Separator) observeComment(rawLine, line []byte, number int, previousMarker byte) byte {
 	marker := line[0]
 	isIndented := len(rawLine) != len(line)

@@ -22,8 +22,7 @@ type Assignment struct {
 type Separator struct {
 	Line int
 	// Spring is set if Spring Boot starts another document there. It ignores a separator that is indented or
-	// next to a comment. Exact is set if no white space follows the dashes, which is where older Conclave
-	// releases start another document.
+	// next to a comment. Exact is set if no white space follows the dashes.
 	Spring, Exact bool
 }
 

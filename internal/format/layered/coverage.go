@@ -10,7 +10,7 @@ import (
 
 // CoverageWarnings returns c.Warnings. If a reader has asked for an overlay that is named for its layer, and gets
 // nothing from the base, it advises adding the base's file besides correcting the prefix. It uses only the
-// request and its sources, so a node and its clients derive the same lines, and no other key is revealed.
+// request and its sources, so no other key is revealed.
 func CoverageWarnings(c document.Coverage) []string {
 	warnings := c.Warnings()
 	if len(c.Counts) == 0 || c.Counts[0] > 0 {

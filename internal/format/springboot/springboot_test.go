@@ -27,7 +27,7 @@ func TestRendersAndPatchesFindTheSameConditions(t *testing.T) {
 		"other: {spring.config.activate.on-profile: dev}": false,
 	} {
 		file := document.Part{Key: "application.yml", Value: []byte("a: 1\n---\n" + field + "\nsecond: 1\n")}
-		options := document.FileOptions{Profile: "prod", FeatureLevel: document.NewestCorrections}
+		options := document.FileOptions{Profile: "prod"}
 		rendered, err := new(document.Workspace).RenderFile([]document.Part{file}, options)
 		// A render refuses a condition on the platform, which it doesn't know.
 		isSkipped := !strings.Contains(string(rendered.Bytes), "second")

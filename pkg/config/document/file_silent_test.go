@@ -23,27 +23,13 @@ func expectWarning(t *testing.T, input any, got []string, err error, want string
 	}
 }
 
-func TestTheCorrectionsOfLevel7(t *testing.T) {
-	const local = "a=1\n#---\nspring.config.activate.on-profile=local\na=2\n"
-	for _, c := range []struct {
-		sources                []document.Part
-		profile, before, after string
-	}{
-		{files("a.properties", local+"#---\n# Heading\n#---\nb=3\n"), "dev", "a=1\nb=3\n", "a=1\n"},
-		{files("a.properties", local+"  #---\nb=3\n"), "dev", "a=1\nb=3\n", "a=1\n"},
-		{files("a.properties", "spring.profiles.default=local\n"+local), "default",
-			"spring.profiles.default=local\na=1\n", "spring.profiles.default=local\na=2\n"},
-		{files("a.properties", local, "b.yml", "spring.profiles.active: local"), "default",
-			"a=1\nspring.profiles.active=local\n", "a=2\nspring.profiles.active=local\n"},
-		{files("a.env", "USER=x\n"+sopsDotenv, "b.env", sopsDotenv), "", "USER=x\n" + sopsDotenv, sopsDotenv},
-		{files("a.yml", vault, "b.yml", vault), "", "$ANSIBLE_VAULT;1.1;AES256 3132 3334\n", vault},
+func TestEncryptedFileReplacesEarlierOnes(t *testing.T) {
+	for want, sources := range map[string][]document.Part{
+		sopsDotenv: files("a.env", "USER=x\n"+sopsDotenv, "b.env", sopsDotenv),
+		vault:      files("a.yml", vault, "b.yml", vault),
 	} {
-		before, err := renderFile(c.sources, fileOptions{Profile: c.profile, FeatureLevel: 6})
-		expectWarning(t, c.sources, before.Warnings, err, "from feature level 7")
-		after, err := renderFile(c.sources, fileOptions{Profile: c.profile, FeatureLevel: 7})
-		if err != nil || string(before.Bytes) != c.before || string(after.Bytes) != c.after {
-			t.Errorf("%q: got %q, then %q, %v; want %q, then %q",
-				c.sources[0].Value, before.Bytes, after.Bytes, err, c.before, c.after)
+		if got, err := renderFile(sources, fileOptions{}); err != nil || string(got.Bytes) != want {
+			t.Errorf("%q: got %q, %v; want %q", sources[0].Value, got.Bytes, err, want)
 		}
 	}
 }
@@ -79,7 +65,6 @@ func TestAFileLosesNothingSilently(t *testing.T) {
 		{files("a.yml", "on: 'no'\nsince: 2020-01-01\nmask: 0x1F\n"), asJSON, ""},
 		{files("a.yml", "tls: off", "b.yml", "mode: 0755"), fileOptions{}, ""},
 	} {
-		c.options.FeatureLevel = document.NewestCorrections
 		got, err := renderFile(c.sources, c.options)
 		expectWarning(t, c.sources, got.Warnings, err, c.want)
 	}

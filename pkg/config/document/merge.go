@@ -16,19 +16,15 @@ import (
 // A layer is the keys under one prefix, such as base/ or prod/. The first layer is the base, and the others are
 // overlays. A name is a key without its layer's prefix, so prod/db overrides base/db.
 
-// Merge merges layers key by key, the base first. The result is sorted, and its
+// MergeWithWarnings merges layers key by key, the base first. The result is sorted, and its
 // keys have no prefix. It returns the same errors as Render.
 //
 // A JSON or YAML object in an overlay is a merge patch for the value with the same
 // name, which keeps its syntax. A null deletes the name and all names under it. Any
 // other value replaces the earlier one. A value that no patch changes keeps its bytes.
-func (w *Workspace) Merge(layers []Layer) ([]Part, error) {
-	parts, _, err := w.MergeWithWarnings(layers)
-	return parts, err
-}
-
-// MergeWithWarnings is like Merge. It also warns of encrypted files that it rewrites, and of overlay keys that
-// are probably meant to override a key, but don't.
+//
+// It warns of encrypted files that it rewrites, and of overlay keys that are probably meant to override a key,
+// but don't.
 func (w *Workspace) MergeWithWarnings(layers []Layer) ([]Part, []string, error) {
 	named, err := w.cutLayerPrefixes(layers)
 	if err != nil {

@@ -136,8 +136,7 @@ type Coverage struct {
 	Sources []string
 }
 
-// Warnings names each layer and file that adds nothing to the render. Servers of 0.4.0 and earlier don't send
-// these warnings, so a client derives the same lines from the response.
+// Warnings names each layer and file that adds nothing to the render.
 func (c Coverage) Warnings() (lines []string) {
 	lack := "matches no key"
 	if len(c.Files) > 0 {

@@ -110,7 +110,7 @@ func TestLayersEqualAMergePatchModel(t *testing.T) {
 			t.Fatalf("seed %d: YAML holds %s (%v), want %s", seed, got, err, want)
 		}
 		if folderDepth == 0 {
-			parts, err := new(document.Workspace).Merge(layers)
+			parts, _, err := new(document.Workspace).MergeWithWarnings(layers)
 			if got, _ := renderLayers([]document.Layer{{Parts: parts}}, document.JSON, false); err != nil || got != want+"\n" {
 				t.Fatalf("seed %d: Merge gives %s (%v), want %s", seed, got, err, want)
 			}

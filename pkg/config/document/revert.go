@@ -2,18 +2,6 @@ package document
 
 import "github.com/conclave-dev/conclave/pkg/config/document/internal/revert"
 
-// MaxRevertBytes limits each version of a file that Revert merges: 256 KiB.
-const MaxRevertBytes = revert.MaxBytes
-
-// Revert returns the value of MergeRevert's result, or nil if that fails.
-func (w *Workspace) Revert(before, after, current Part) (merged []byte) {
-	result, err := w.MergeRevert(before, after, current)
-	if err != nil {
-		return nil
-	}
-	return result.Value
-}
-
 // MergeRevert undoes one revision of a file with a three-way merge. It takes the file before the revision, after
 // the revision and at present, and keeps the later changes, comments and layout. An error says why the merge is
 // impossible. It names a field or a line of the current version, and quotes no value.

@@ -65,8 +65,6 @@ type Schema struct {
 
 	// instructions is the size of its compiled patterns.
 	instructions int
-	// otherDialect is set if any $schema in it differs from the URL of draft 2020-12.
-	otherDialect bool
 
 	// mu serializes validations, because they share steps.
 	mu    sync.Mutex
@@ -87,7 +85,7 @@ func CompileSchema(document []byte) (*Schema, error) {
 		return nil, invalid("schema", "it has %d objects, arrays and scalars; the limit is %d", n, MaxSchemaNodes)
 	}
 	if object, ok := decoded.(map[string]any); ok {
-		if _, err := checkDialect(object, ""); err != nil {
+		if err := checkDialect(object, ""); err != nil {
 			return nil, err
 		}
 	}
@@ -205,7 +203,6 @@ type schemaCompiler struct {
 	schemas      int
 	patterns     map[string]*pattern
 	instructions int
-	otherDialect bool
 }
 
 // compile compiles a decoded schema and its negation. It returns the library's error, or an InvalidError.
@@ -234,7 +231,6 @@ func compile(document any) (*Schema, error) {
 	}
 	c.rootCompiled = true
 	s.instructions = c.instructions
-	s.otherDialect = c.otherDialect
 	if s.negated, err = library.Compile(negatedURL); err != nil {
 		return nil, err
 	}
@@ -267,11 +263,10 @@ func (c *schemaCompiler) instrument(
 	if !inside {
 		return nil, invalid("schema", "it refers to %q; copy external schemas into this one", docmodel.Clip(s.Location))
 	}
-	other, err := checkDialect(keywords, schemaPointer(at))
-	if err = cmp.Or(err, checkKeywords(s, keywords, schemaPointer(at))); err != nil {
+	pointer := schemaPointer(at)
+	if err := cmp.Or(checkDialect(keywords, pointer), checkKeywords(s, keywords, pointer)); err != nil {
 		return nil, err
 	}
-	c.otherDialect = c.otherDialect || other
 	cost := costOf(s)
 	s.Format = &jsonschema.Format{Name: "steps", Validate: func(v any) error {
 		c.steps.take(cost.stepsFor(v))
@@ -452,21 +447,14 @@ const defaultDialect = "https://json-schema.org/draft/2020-12/schema"
 // dialects matches the values of $schema that the library knows.
 var dialects = regexp.MustCompile(`^https?://json-schema\.org/(draft-0[467]/|draft/(2019-09|2020-12)/)?schema#?$`)
 
-// OtherDialect reports whether a $schema in s differs from the URL of draft 2020-12.
-func (s *Schema) OtherDialect() bool { return s.otherDialect }
-
-// checkDialect refuses an unknown $schema in the subschema at the pointer. other reports that it differs from
-// defaultDialect.
-func checkDialect(keywords map[string]any, pointer string) (other bool, err error) {
+// checkDialect refuses an unknown $schema in the subschema at the pointer.
+func checkDialect(keywords map[string]any, pointer string) error {
 	dialect, has := keywords["$schema"]
-	if !has || dialect == defaultDialect || dialect == defaultDialect+"#" {
-		return false, nil
-	}
-	if name, _ := dialect.(string); !dialects.MatchString(name) {
-		return false, invalid("schema", "at %q: $schema may only be draft 4, 6, 7, 2019-09 or 2020-12, such as %q",
+	if name, _ := dialect.(string); has && !dialects.MatchString(name) {
+		return invalid("schema", "at %q: $schema may only be draft 4, 6, 7, 2019-09 or 2020-12, such as %q",
 			pointer+"/$schema", defaultDialect)
 	}
-	return true, nil
+	return nil
 }
 
 // metaschema2019 is embedded in the library.

@@ -30,8 +30,8 @@ func TestEachDraftKeepsItsMeaning(t *testing.T) {
 	} {
 		s := compile(t, "{"+c.keywords+"}")
 		good, bad := s.Validate([]byte(c.good), typeJSON), describeViolations(t, s.Validate([]byte(c.bad), typeJSON))
-		if good != nil || !strings.Contains(bad, c.want) || !s.OtherDialect() {
-			t.Errorf("%s: good value: %v; bad value: %q; other dialect: %t", c.keywords, good, bad, s.OtherDialect())
+		if good != nil || !strings.Contains(bad, c.want) {
+			t.Errorf("%s: good value: %v; bad value: %q", c.keywords, good, bad)
 		}
 	}
 }

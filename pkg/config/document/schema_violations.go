@@ -129,7 +129,6 @@ func keywordPointer(e *jsonschema.ValidationError) string {
 }
 
 // violationMessage describes a violated keyword, without quoting the value.
-// `conclave check` recognizes an older node's violations by these texts, so keep a released one as it is.
 func violationMessage(k jsonschema.ErrorKind) string {
 	switch k := k.(type) {
 	case *kind.FalseSchema:

@@ -2,12 +2,8 @@ package document
 
 import "github.com/conclave-dev/conclave/pkg/config/document/internal/summary"
 
-const (
-	// MaxSummaryFields limits Summary.Fields: 3.
-	MaxSummaryFields = summary.MaxFields
-	// MaxSummaryValueBytes is the size of the largest value whose content a summary describes: 32 KiB.
-	MaxSummaryValueBytes = summary.MaxValueBytes
-)
+// MaxSummaryValueBytes is the size of the largest value whose content a summary describes: 32 KiB.
+const MaxSummaryValueBytes = summary.MaxValueBytes
 
 // Summary describes a change of a value in a few words. It is empty for a value that is
 // large or binary. Its two sides never look equal. It has these fields:

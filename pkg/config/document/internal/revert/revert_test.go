@@ -100,7 +100,7 @@ func TestRevertErrorLocatesConflict(t *testing.T) {
 		{"result that doesn't parse", "a.yaml", "a: [|m: 0|b: 1", "a: 1|m: 0|b: 1",
 			"a: 1|m: 0|b: 2", "would break the file's syntax"},
 		{"binary value", "a.bin", "a|\x00|b", "A|\x00|b", "A|\x00|B", "binary"},
-		{"large value", "a.txt", "a", "b", "b|" + strings.Repeat("x", document.MaxRevertBytes), "256 KiB"},
+		{"large value", "a.txt", "a", "b", "b|" + strings.Repeat("x", 256<<10), "256 KiB"},
 	} {
 		got, err := revertLines(c.key, c.before, c.after, c.current)
 		if err == nil || !strings.Contains(err.Error(), c.want) {

@@ -11,8 +11,8 @@ import (
 // This file finds the conditions of a document: the fields that tie it to Spring profiles, such as
 // spring.config.activate.on-profile: prod. selectDocuments evaluates them.
 
-// CompareConditionRules reports whether Spring Boot's rules find other conditions in the document than the old rules,
-// which it still uses. It also returns the first condition under Spring Boot's rules.
+// CompareConditionRules reports whether Spring Boot's rules find other conditions in the document than the exact
+// rules, which it still uses. It also returns the first condition under Spring Boot's rules.
 func (doc *Document) CompareConditionRules() (first *Node, differ bool) {
 	asSpring := *doc
 	asSpring.UsesSpringRules = true

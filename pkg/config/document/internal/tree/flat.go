@@ -16,8 +16,7 @@ func (p *parser) parseFlat() error {
 	var root *Node
 	reader := flatfile.Reader{
 		NextDocument: func(s flatfile.Separator) {
-			at := &Node{From: p.document, Line: int32(s.Line)} // The line fits, because a value has at most 2 MiB.
-			if root != nil && p.splitsAt(at, s) {
+			if root != nil && p.splitsAt(s) {
 				p.endDocument(root)
 				root = nil
 			}

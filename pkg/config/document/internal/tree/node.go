@@ -78,8 +78,8 @@ type Document struct {
 	// RawUTF8 marks properties with unescaped characters beyond ASCII. Exported marks a .env file with export on
 	// every line.
 	RawUTF8, Exported bool
-	// UsesSpringRules is set if profile conditions are read as Spring Boot reads them, instead of as release
-	// 0.3.0 did; see chooseConditionRules.
+	// UsesSpringRules is set if profile conditions are read as Spring Boot reads them, instead of by their exact
+	// names; see chooseConditionRules.
 	UsesSpringRules bool
 }
 

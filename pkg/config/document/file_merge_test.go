@@ -13,45 +13,43 @@ import (
 
 var inputTime = flag.Duration("input-time", time.Minute, "the time that one input of FuzzBoundedWork may take")
 
-func TestCorrectionsBeginWithTheirLevel(t *testing.T) {
+func TestRenderFileMergesAsTheReaderWould(t *testing.T) {
 	const condition = "spring.config.activate."
+	const local = "a=1\n#---\n" + condition + "on-profile=local\na=2\n"
 	dev := fileOptions{Profile: "dev", Format: document.Properties}
+	byDefault := fileOptions{Profile: "default"}
 	for _, c := range []struct {
-		sources       []document.Part
-		options       fileOptions
-		before, after string
+		sources []document.Part
+		options fileOptions
+		want    string
 	}{
-		{files("a.properties", "a=1\n#--- \n"+condition+"on-profile=prod\nb=2\n"), dev, "", "a=1\n"},
-		{files("a.yml", "a: 1\n---\n"+condition+"onProfile: prod\na: 2\n"), dev,
-			"a=2\n" + condition + "onProfile=prod\n", "a=1\n"},
+		{files("a.properties", "a=1\n#--- \n"+condition+"on-profile=prod\nb=2\n"), dev, "a=1\n"},
+		{files("a.yml", "a: 1\n---\n"+condition+"onProfile: prod\na: 2\n"), dev, "a=1\n"},
 		{files("a.properties", "a=1\n#---\n"+condition+"on-profile=dev\n"+condition+"on-profile=prod\na=2\n"),
-			dev, "a=2\n", "a=1\n"},
-		{files("a.yml", "db: {a: 1}\npw: x\n", "b.yml", "db:\npw:\n"), dev, "", "db.a=1\npw=\n"},
-		{files("a.yml", "max-size: 5\n", "b.yml", "maxSize: 50\n"), dev,
-			"max-size=5\nmaxSize=50\n", "max-size=50\nmaxSize=50\n"},
-		{files("a.yml", "a: 1\n", "b.yml", "volumes:\n  store:\n"), fileOptions{},
-			"a: 1\nvolumes: {}\n", "a: 1\nvolumes:\n  store:\n"},
-		{files("a.env", "URL=x\n", "b.env", "HOST=h\nURL=${HOST}/y\n"), fileOptions{},
-			"URL=${HOST}/y\nHOST=h\n", "URL=x\nHOST=h\nURL=${HOST}/y\n"},
+			dev, "a=1\n"},
+		{files("a.yml", "db: {a: 1}\npw: x\n", "b.yml", "db:\npw:\n"), dev, "db.a=1\npw=\n"},
+		{files("a.yml", "max-size: 5\n", "b.yml", "maxSize: 50\n"), dev, "max-size=50\nmaxSize=50\n"},
+		{files("a.yml", "a: 1\n", "b.yml", "volumes:\n  store:\n"), fileOptions{}, "a: 1\nvolumes:\n  store:\n"},
+		{files("a.env", "URL=x\n", "b.env", "HOST=h\nURL=${HOST}/y\n"), fileOptions{}, "URL=x\nHOST=h\nURL=${HOST}/y\n"},
+		{files("a.properties", local+"#---\n# Heading\n#---\nb=3\n"), dev, "a=1\n"},
+		{files("a.properties", local+"  #---\nb=3\n"), dev, "a=1\n"},
+		{files("a.properties", "spring.profiles.default=local\n"+local), byDefault,
+			"spring.profiles.default=local\na=2\n"},
+		{files("a.properties", local, "b.yml", "spring.profiles.active: local"), byDefault,
+			"a=2\nspring.profiles.active=local\n"},
 	} {
-		before, err := renderFile(c.sources, c.options)
-		if err != nil || string(before.Bytes) != c.before ||
-			!strings.Contains(fmt.Sprint(before.Warnings), "from feature level 6") {
-			t.Errorf("%s, before: got %q, %q, %v; want %q and a warning",
-				c.sources[0].Value, before.Bytes, before.Warnings, err, c.before)
-		}
-		c.options.Corrected = true
-		if after, err := renderFile(c.sources, c.options); err != nil ||
-			string(after.Bytes) != c.after || after.Warnings != nil {
-			t.Errorf("%s, after: got %q, %q, %v; want %q", c.sources[0].Value, after.Bytes, after.Warnings, err, c.after)
+		got, err := renderFile(c.sources, c.options)
+		if err != nil || string(got.Bytes) != c.want || got.Warnings != nil {
+			t.Errorf("%s: got %q, %q, %v; want %q", c.sources[0].Value, got.Bytes, got.Warnings, err, c.want)
 		}
 	}
-	for _, corrected := range []bool{false, true} {
-		got, err := new(document.Workspace).RenderTree(layersOf("0/routes.yaml yaml name: first\n---\nname: second"),
-			fileOptions{Profile: "dev", Corrected: corrected})
-		if err != nil || strings.Contains(string(got.Bytes), "first") != corrected || (got.Warnings == nil) != corrected {
-			t.Errorf("a tree, corrected %v: got %q, %v", corrected, got.Warnings, err)
-		}
+}
+
+func TestRenderTreeKeepsUnconditionalDocuments(t *testing.T) {
+	got, err := new(document.Workspace).RenderTree(layersOf("0/routes.yaml yaml name: first\n---\nname: second"),
+		fileOptions{Profile: "dev"})
+	if err != nil || !strings.Contains(string(got.Bytes), "first") || got.Warnings != nil {
+		t.Errorf("RenderTree = %q, %q, %v; want both documents", got.Bytes, got.Warnings, err)
 	}
 }
 
@@ -148,9 +146,7 @@ func FuzzBoundedWork(f *testing.F) {
 	f.Fuzz(func(t *testing.T, head, middle, tail string, count uint16, from, to uint8) {
 		text, name := head+strings.Repeat(middle, min(int(count), (128<<10)/(1+len(middle))))+tail,
 			extensions[int(from)%len(extensions)]
-		options := fileOptions{
-			Format: formats[int(to)%len(formats)], Profile: []string{"", "x"}[to>>7], Corrected: from < 128,
-		}
+		options := fileOptions{Format: formats[int(to)%len(formats)], Profile: []string{"", "x"}[to>>7]}
 		limit := time.AfterFunc(*inputTime, func() { panic("the render doesn't end") })
 		defer limit.Stop()
 		if _, err := renderFile(files("a"+name, text, "b"+name, head+middle+tail), options); err != nil &&

@@ -81,8 +81,7 @@ type controller struct {
 
 // reconciler holds the clients for one reconcile of a group of exports. Its observations go into a group.
 //
-// One reconcile serves a whole group, because separate reconciles couldn't order their writes. The operator reads
-// the offered release for all exports, so groups also work at a feature level that lacks them.
+// One reconcile serves a whole group, because separate reconciles couldn't order their writes.
 type reconciler struct {
 	driver  *configsync.Driver
 	readers *readers

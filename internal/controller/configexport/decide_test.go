@@ -15,6 +15,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/feature"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -44,7 +45,7 @@ func readingOf(value string) readResult {
 // observed starts from an export with spec.rollout, whose Deployment works on the stable content "old".
 func (edits given) observed() *singleExport {
 	o := new(singleExport)
-	o.observed = &observed{level: 6, stable: readingOf("old"), now: time.Unix(1e9, 0), mayRestart: true, period: period}
+	o.observed = &observed{stable: readingOf("old"), now: time.Unix(1e9, 0), mayRestart: true, period: period}
 	o.group.exports = []*observed{o.observed}
 	o.export = &v1.ConfigExport{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "pay", Name: "web", UID: "1"},
@@ -57,7 +58,7 @@ func (edits given) observed() *singleExport {
 	}
 	o.group.workloads[0].Links = map[string]trial.Link{"web": {}}
 	o.rollout.reply = store.Document{
-		ETag: "old", Channel: store.ChannelAdvice{Level: 6, Bake: time.Minute, Timeout: time.Minute},
+		ETag: "old", Channel: store.ChannelAdvice{Level: feature.MinLevel, Bake: time.Minute, Timeout: time.Minute},
 	}
 	delivered("old")(o)
 	for _, apply := range edits {
@@ -332,8 +333,6 @@ func TestDecideRolloutBlockers(t *testing.T) {
 			outcome{"leave", "RolloutUnavailable", "no effect, because the operator may not run trials", "", period}},
 		{"the export then acts as a plain one", given{noRights, stableIs("new")},
 			outcome{"leave, write new, owe a restart", "Syncing", "no effect", "", 0}},
-		{"a low level is named", given{func(o *singleExport) { o.level = 5 }},
-			outcome{"leave", "RolloutUnavailable", "it needs feature level 6", "", period}},
 		{"an uncounted export goes on asking", given{func(o *singleExport) { o.rollout.uncounted = true }},
 			outcome{"", "RolloutUnavailable", "Add configexports:pay to the channel's reporters only if", "", period}},
 		{"an outage keeps the trial", given{trialExists, storeFails(outage)},
@@ -347,9 +346,7 @@ func TestDecideRolloutBlockers(t *testing.T) {
 				},
 			},
 			outcome{"", "StoreUnavailable", "", "Updating", soon}},
-		{"without replicas the export leaves", given{func(o *singleExport) { o.group.workloads[0].Replicas = 0 }},
-			outcome{"leave", "Synced", "it has no replicas", "at rest", period}},
-		{"at level 7 it goes on saying so", given{func(o *singleExport) { o.level, o.group.workloads[0].Replicas = 7, 0 }},
+		{"without replicas the export says so", given{func(o *singleExport) { o.group.workloads[0].Replicas = 0 }},
 			outcome{"", "Synced", "it has no replicas", "at rest", period}},
 		{"a group beyond the limit is named", given{func(o *singleExport) { o.group.tooLarge = true }},
 			outcome{"", "Synced", "over 32 exports", "at rest", period}},

@@ -11,6 +11,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	store "github.com/conclave-dev/conclave/pkg/client"
@@ -18,7 +19,6 @@ import (
 )
 
 const (
-	deployLevel   = 8
 	deployBake    = 40 * time.Second
 	deployTimeout = time.Minute
 )
@@ -125,7 +125,7 @@ func (s *deployStore) runLeader() {
 		return
 	}
 	in := rollout.Input{
-		Channel: s.channel, Level: deployLevel, Now: time.Now(),
+		Channel: s.channel, Now: time.Now(),
 		Readers: s.readers.Channel(chartName, chartName),
 		Effects: map[*readertable.Request]rollout.Effect{},
 		Reverts: s.releases[s.channel.Previous.Name] == s.lastRolloutKeys(),
@@ -265,7 +265,7 @@ func (s deploySource) documentFor(choice rollout.Choice) *store.Document {
 		ETag:      cmp.Or(value, noKeys),
 		Release:   choice.Release,
 		Candidate: choice.Rollout != 0 && value != s.stableKeys().valueFor(original),
-		Channel:   store.ChannelAdvice{Level: deployLevel, Bake: deployBake, Timeout: deployTimeout, Silence: silence},
+		Channel:   store.ChannelAdvice{Level: feature.MinLevel, Bake: deployBake, Timeout: deployTimeout, Silence: silence},
 	}
 	if d.Candidate {
 		d.Channel.Last = choice.Last

@@ -102,12 +102,12 @@ func (f *copyFixture) sync() {
 	driver := &configsync.Driver{Client: f.cluster, Live: f.cluster, Events: f}
 	p := &reconciler{driver: driver, readers: &f.controller.readers, links: map[string]*storeLink{"web": {source: f}}}
 	o := &observed{
-		export: f.export().DeepCopy(), clusterID: f.clusterID, level: int64(f.level),
+		export: f.export().DeepCopy(), clusterID: f.clusterID,
 		now: f.now, mayRestart: f.controller.mayRestart, period: 10 * time.Second,
 	}
 	if f.storeErr != nil { // As openStore leaves them.
 		p.links["web"].source = nil
-		o.storeErr, o.clusterID, o.level = f.storeErr, "", 0
+		o.storeErr, o.clusterID = f.storeErr, ""
 	}
 	_, _, err := p.sync(f.t.Context(), &group{exports: []*observed{o}})
 	f.require(err == nil || f.now.Before(f.downUntil), fmt.Sprint("a pass failed: ", err))

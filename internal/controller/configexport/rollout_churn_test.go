@@ -249,13 +249,11 @@ func TestPausingAFailingUpdateDoesNotHideIt(t *testing.T) {
 	s.require(s.result == "rejected", "the change is withdrawn")
 }
 
-func TestADeletedExportSaysSoFromLevel7(t *testing.T) {
-	for level, deleted := range map[int]bool{6: false, 7: true} {
-		s := newFixture(t, "Deployment", "", atLevel(level))
-		s.controller.forget(t.Context(), nil, client.ObjectKey{Name: "web"})
-		s.require(s.verdict.State == store.ReaderLeaving && s.verdict.Facts.Deleted == deleted,
-			fmt.Sprint("the last report is ", s.verdict))
-	}
+func TestADeletedExportSaysSo(t *testing.T) {
+	s := newFixture(t, "Deployment", "")
+	s.controller.forget(t.Context(), nil, client.ObjectKey{Name: "web"})
+	s.require(s.verdict.State == store.ReaderLeaving && s.verdict.Facts.Deleted,
+		fmt.Sprint("the last report is ", s.verdict))
 }
 
 func TestSetupChangedAfterRejection(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 
 const secondName = "web-login"
 
-// secondSource reads the same keys as the fixture. Below level 7, the channel selects it only in the last step.
+// secondSource reads the same keys as the fixture.
 type secondSource struct {
 	*fixture
 	reported store.Verdict
@@ -32,11 +32,7 @@ func (s *secondSource) report(_ context.Context, v store.Verdict) (*store.Docume
 		return nil, errKilled
 	}
 	s.reported = v
-	d := s.answer(v)
-	if s.level < store.RetryLevel && !d.Channel.Last && !d.Channel.Rescue {
-		d.ETag, d.Release, d.Candidate = s.stable, s.stable, false
-	}
-	return d, nil
+	return s.answer(v), nil
 }
 
 // withSecondExport gives the workload a Secret too. Its program crashes if the two differ.
@@ -50,8 +46,6 @@ func withSecondExport(s *fixture) {
 		SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: secondName}},
 	})
 }
-
-func atLevel(level int) func(*fixture) { return func(s *fixture) { s.level = level } }
 
 func asItIs(*fixture)         {}
 func needyImage(s *fixture)   { s.setImage("needy") }
@@ -131,16 +125,14 @@ func (c change) simulate(s *fixture, killAt int, downtime time.Duration) {
 	s.require(s.result == "silent" || strings.Contains(s.ready(), c.message), "Ready says "+c.message)
 }
 
-// eachChange runs a test for each change, at both levels, for one export and for a group.
+// eachChange runs a test for each change, for one export and for a group.
 func eachChange(t *testing.T, test func(t *testing.T, c change, newFixture func() *fixture)) {
 	for name, c := range changes {
 		for exports, option := range map[string]func(*fixture){"alone": asItIs, "group": withSecondExport} {
-			for _, level := range []int{6, 7} {
-				t.Run(fmt.Sprint(name, "/", exports, "/", level), func(t *testing.T) {
-					t.Parallel()
-					test(t, c, func() *fixture { return newFixture(t, c.kind, c.target, option, atLevel(level)) })
-				})
-			}
+			t.Run(name+"/"+exports, func(t *testing.T) {
+				t.Parallel()
+				test(t, c, func() *fixture { return newFixture(t, c.kind, c.target, option) })
+			})
 		}
 	}
 }

@@ -22,6 +22,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/feature"
 	store "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness/kubesim"
 )
@@ -41,7 +42,6 @@ type fixture struct {
 	t          *testing.T
 	controller *controller
 	workload   string
-	level      int
 
 	// keys is the mode of the last commit.
 	keys, stable, candidate, result string
@@ -70,7 +70,6 @@ type fixture struct {
 func newFixture(t *testing.T, kind string, target v1.ExportTarget, options ...func(*fixture)) *fixture {
 	s := &fixture{
 		t:          t,
-		level:      7,
 		controller: &controller{mayRestart: true},
 		workload:   kind + "/web",
 		stable:     "good",
@@ -222,7 +221,6 @@ func (s *fixture) report(_ context.Context, v store.Verdict) (*store.Document, e
 }
 
 func (s *fixture) answer(v store.Verdict) *store.Document {
-	s.require(v.Facts == v.Facts.AtLevel(s.level), "a store gets only the facts of its level")
 	if s.candidate != "" && v.ETag == s.candidate && v.State == store.ReaderRejected {
 		s.end("rejected")
 	}
@@ -231,7 +229,7 @@ func (s *fixture) answer(v store.Verdict) *store.Document {
 		ETag:      release,
 		Release:   release,
 		Candidate: running,
-		Channel:   store.ChannelAdvice{Level: s.level, Bake: bake, Timeout: timeout, Silence: silence},
+		Channel:   store.ChannelAdvice{Level: feature.MinLevel, Bake: bake, Timeout: timeout, Silence: silence},
 	}
 	if running {
 		s.last = s.last || v.Facts.NoTrial
@@ -245,8 +243,6 @@ func (s *fixture) answer(v store.Verdict) *store.Document {
 func (s *fixture) stepLeader() {
 	switch v := s.verdict; {
 	case s.candidate == "" || s.storeDown || v.State == store.ReaderLeaving:
-	case s.now.Sub(s.lastReport) > silence && s.level == 6: // As a leader of 0.4.0 does.
-		s.end("silent")
 	case s.now.Sub(s.lastReport) > silence:
 		s.accepted = time.Time{}
 	case v.Facts.Waiting == store.WaitPods:
@@ -356,7 +352,6 @@ func (s *fixture) reconcile() time.Duration {
 	for _, export := range all[*v1.ConfigExport](s.cluster) {
 		o := &observed{
 			export:     export.DeepCopy(),
-			level:      int64(s.level),
 			digestKey:  []byte("key"),
 			now:        s.now,
 			mayRestart: true,

@@ -29,8 +29,6 @@ func TestAnUpgradeAtEachMomentOfARollout(t *testing.T) {
 	eachChange(t, func(_ *testing.T, c change, newFixture func() *fixture) {
 		for after, running := tick, true; running; after += tick {
 			s := newFixture()
-			level := s.level
-			s.level = 6
 			c.before(s)
 			s.start(c.mode)
 			s.run(after)
@@ -40,7 +38,6 @@ func TestAnUpgradeAtEachMomentOfARollout(t *testing.T) {
 			}
 			running = s.candidate != ""
 			s.upgradeOperator()
-			s.level = level
 			s.settle()
 			s.require(s.result == c.result, fmt.Sprintf("with an upgrade after %v, the result is %s", after, c.result))
 			s.require(s.result != "completed" || s.restarts == 1, "the upgrade adds no restart")
@@ -49,11 +46,10 @@ func TestAnUpgradeAtEachMomentOfARollout(t *testing.T) {
 }
 
 func TestUpgradeWhileIdleRestartsNothing(t *testing.T) {
-	s := newFixture(t, "Deployment", "", withSecondExport, atLevel(6))
+	s := newFixture(t, "Deployment", "", withSecondExport)
 	s.start("crash")
 	s.settle()
 	s.upgradeOperator()
-	s.level = 7
 	s.run(5 * time.Minute)
 	s.require(s.restarts == 0 && len(s.trials()) == 0, "no pod starts")
 	s.require(s.deployment().Labels[v1.LabelWatched] == "true", "the operator can watch the Deployment")

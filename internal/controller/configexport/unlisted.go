@@ -59,7 +59,7 @@ func (r *reconciler) warnOfUnlistedUsers(ctx context.Context, g *group, next []d
 }
 
 // listUsers returns a namespace's workloads and CronJobs. The result only feeds a warning, so it skips a kind that
-// it can't list. For example, RBAC rules that were written for Conclave 0.4.0 don't let the operator list CronJobs.
+// it can't list. For example, hand-written RBAC rules may not let the operator list CronJobs.
 func (r *reconciler) listUsers(ctx context.Context, namespace string) (users []objectUser) {
 	add := func(item runtime.Object) error {
 		switch o := item.(type) {

@@ -153,7 +153,7 @@ func TestOwnTrialOutcomes(t *testing.T) {
 func TestTheOperatorIsKilledAtEachWriteOfItsOwnTrial(t *testing.T) {
 	tier.Long(t)
 	eachUntriedChange(t, func(t *testing.T, c change, bring func(*fixture, string)) {
-		for _, option := range []func(*fixture){atLevel(6), withSecondExport} {
+		for _, option := range []func(*fixture){asItIs, withSecondExport} {
 			whole := newFixture(t, c.kind, c.target, option)
 			c.simulateUntried(whole, bring, 0, 0)
 			for killAt := 1; killAt <= whole.writes; killAt++ {

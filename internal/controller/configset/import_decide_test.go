@@ -76,7 +76,6 @@ func TestDecideImport(t *testing.T) {
 		{"it breaks the service", given{withdrawnHere}, "Behind applying behind", "override it in a later layer"},
 		{"the source is unreadable", given{stableFails}, "Failed applying failed", "values stay. no rule"},
 		{"a team's change alone changes nothing", given{othersPending}, "Current accepted", ""},
-		{"old members", given{func(o *importObserved) { o.offer.isUnsupported = true }}, "Current accepted", "0.12.0"},
 
 		{"waiting for its turn", given{sourceRuns}, "Current accepted", ""},
 		{"an offer", given{offered}, "write v2", ""},

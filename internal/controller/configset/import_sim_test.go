@@ -250,7 +250,6 @@ func (s *importSim) tick() {
 	}
 	in := rollout.Input{
 		Channel: s.source,
-		Level:   config.RetryLevel,
 		Readers: s.table.Channel("platform", "kafka"),
 		Effects: map[*readertable.Request]rollout.Effect{},
 		Now:     s.now,

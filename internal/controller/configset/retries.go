@@ -8,6 +8,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
@@ -32,7 +33,7 @@ type retries struct {
 	// refusal is why the store refused the keys even without their old schemas. Each such attempt costs revisions, so
 	// the next one waits for backoff, until nextDetach.
 	refusal    error
-	backoff    time.Duration
+	backoff    bounded.Backoff
 	nextDetach time.Time
 }
 
@@ -58,8 +59,8 @@ func (r *retries) postponeDetach(err error, period time.Duration, now time.Time)
 		return
 	}
 	r.refusal = err
-	r.backoff = min(max(2*r.backoff, period), maxDetachPeriods*period)
-	r.nextDetach = now.Add(r.backoff)
+	r.backoff.Min, r.backoff.Max = period, maxDetachPeriods*period
+	r.nextDetach = now.Add(r.backoff.Next())
 }
 
 // recordReason updates deniedSince from Ready's reason.

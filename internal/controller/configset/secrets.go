@@ -103,7 +103,7 @@ func isSensitiveKey(ctx context.Context, s *configsync.Store, key string) (bool,
 }
 
 func markSensitiveAdvice(s *configsync.Store, key string) string {
-	return fmt.Sprintf("At feature level 5, an admin can mark it with: conclave access sensitive add %s -- '%s'",
+	return fmt.Sprintf("An admin can mark it with: conclave access sensitive add %s -- '%s'",
 		s.Namespace, strings.ReplaceAll(key, "'", `'\''`))
 }
 

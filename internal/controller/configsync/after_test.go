@@ -27,7 +27,6 @@ const firstKeys = "base/a: one, staging/s: one, prod/p: one"
 
 func (k *kube) newEnvironments(t *testing.T, data string) *environments {
 	e := &environments{fixture: k.newFixture(t, 1)}
-	e.patchStatus(e.cluster, `{"store": {"featureLevel": 8}}`)
 	e.operate(quick, false)
 	e.await(e.push(data), "Synced")
 	e.staging = e.await(e.environment("staging", ""), "Synced")

@@ -20,7 +20,6 @@ func fixtureWithPods(t testing.TB) *fixture {
 	k.installCRDs(t)
 	s := k.newFixture(t, 1)
 	s.grant("restart-rules.yaml")
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.proxy = newProxy(t, k.env.Config)
 	s.runKubelet()
 	return s

@@ -40,7 +40,6 @@ func TestChannelDeletion(t *testing.T) {
 	tier.Long(t)
 	const deletes = "retention: {whenDeleted: Delete}, "
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.operate(quick, false)
 	s.put(s.pay, "app/a", "one")
 
@@ -85,7 +84,6 @@ func TestChannelDeletion(t *testing.T) {
 func TestChannelFreesReleaseQuota(t *testing.T) {
 	tier.Long(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.operate(quick, false)
 	var orphans []string
 	for _, name := range []string{"first", "second", "third"} {
@@ -113,7 +111,6 @@ func TestChannelFreesReleaseQuota(t *testing.T) {
 func TestChannelDeletesOrphanedReleases(t *testing.T) {
 	tier.Long(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.operate(quick, false)
 	s.put(s.pay, "app/a", "one")
 	s.put(s.pay, "other/a", "one")

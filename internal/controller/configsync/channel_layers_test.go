@@ -15,7 +15,6 @@ import (
 func TestChannelWithLayers(t *testing.T) {
 	tier.Long(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
 	s.operate(quick, false)
 	for layers, want := range map[string]string{
 		"[app/prod]": "must end in /", "[prod/]": "must start with prefix", "[app/a/, app/a/b/]": "must not overlap",

@@ -20,7 +20,6 @@ func (s *fixture) setQuota(bytes int64) {
 func TestChannelKeepsReleasesThatFreeTooLittle(t *testing.T) {
 	tier.Long(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 9}}`)
 	s.operate(quick, false)
 	s.put(s.pay, "app/shared", strings.Repeat("s", 100_000))
 	var orphans []string

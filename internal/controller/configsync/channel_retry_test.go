@@ -12,7 +12,6 @@ import (
 func TestChannelRetriesWithdrawnRelease(t *testing.T) {
 	tier.Long(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.operate(quick, false)
 	live := s.channel(s.pay, "")
 	s.put(s.pay, "app/a", "old")

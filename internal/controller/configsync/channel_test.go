@@ -87,9 +87,7 @@ func TestChannelWithChecksAndExports(t *testing.T) {
 	s.prometheusURL = prometheus.URL
 	s.operate(quick, false)
 	s.protect(s.pay, access.Enforced)
-	live := s.await(s.channel(s.pay, `checks: [{name: up, query: "typo("}]`), "ClusterTooOld", "level 5")
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
-	s.await(live, "NoKeys")
+	live := s.await(s.channel(s.pay, `checks: [{name: up, query: "typo("}]`), "NoKeys")
 	s.await(s.channel(s.shop, "namespace: "+s.pay), "Forbidden", "configchannels:"+s.shop)
 	var exports []*unstructured.Unstructured
 	for _, format := range []string{"Files", "EnvFile"} {
@@ -126,7 +124,6 @@ func TestChannelWithChecksAndExports(t *testing.T) {
 func TestChannelWithApprovers(t *testing.T) {
 	tier.Long(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	secret, token := access.NewToken("reviewer", time.Now(), time.Now().Add(time.Hour))
 	_, err := s.store.PutAccess(t.Context(), "", &access.Document{Tokens: []access.Token{token}}, store.AccessOptions{})
 	must(t, err)
@@ -170,7 +167,6 @@ func TestChannelWithApprovers(t *testing.T) {
 func TestChannelWithRefusedOwner(t *testing.T) {
 	tier.Long(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	setRules := func(rules ...access.Rule) {
 		_, err := s.store.PutAccess(t.Context(), s.pay, &access.Document{Rules: rules}, store.AccessOptions{})
 		must(t, err)
@@ -202,7 +198,6 @@ func TestChannelWithRefusedOwner(t *testing.T) {
 func TestChannelSurvivesRestartsAndRestores(t *testing.T) {
 	tier.Long(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	dir, backup := s.nodes[0].Dir, t.TempDir()+"/backup"
 	replace := func(from, to string) {
 		s.killNodes()
@@ -251,7 +246,6 @@ func TestChannelSurvivesRestartsAndRestores(t *testing.T) {
 	s.equal("the last rollout", s.storedChannel().Rollout.Reason, "the starter skipped the steps")
 	s.awaitChannelMetric("Synced")
 
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 6}}`)
 	s.commit(live, "bad-at-last", "Withdrawn")
 	restore(live, "5", "StableLost")
 	s.commit(live, "three", "Synced")
@@ -293,7 +287,6 @@ func (s *fixture) awaitChannelMetric(reason string) {
 func TestExportWithReusedReleaseName(t *testing.T) {
 	tier.Long(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	release := func(name, value string) error {
 		_, put := s.store.Put(t.Context(), s.pay, "app/a", []byte(value), store.PutOptions{Type: "text/plain"})
 		_, made := s.store.MakeRelease(t.Context(), s.pay, name, store.MakeReleaseOptions{Prefix: "app/"})

@@ -6,16 +6,17 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/feature"
 )
 
 func TestAdmitAwaitsTheDeclaredRules(t *testing.T) {
 	waiting := &v1.RaftCluster{Status: v1.RaftClusterStatus{
-		ClusterID: "1", Store: &v1.StoreStatus{FeatureLevel: requiredLevel}, Access: &v1.AccessStatus{AwaitsRules: true},
+		ClusterID: "1", Store: &v1.StoreStatus{FeatureLevel: feature.MinLevel}, Access: &v1.AccessStatus{AwaitsRules: true},
 	}}
 	ready := waiting.DeepCopy()
 	ready.Status.Access.AwaitsRules = false
 	for cluster, want := range map[*v1.RaftCluster]string{waiting: v1.ReasonStoreUnavailable, ready: ""} {
-		got := admit(cluster, "", requiredLevel)
+		got := admit(cluster, "")
 		if got.Reason != want {
 			t.Errorf("admit with %+v: got %+v, want the reason %q", cluster.Status.Access, got, want)
 		}

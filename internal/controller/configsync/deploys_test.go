@@ -15,7 +15,6 @@ import (
 func TestChannelRevertsToEarlierRelease(t *testing.T) {
 	tier.Long(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
 	s.operate(quick, false)
 	live := s.apply(s.pay, s.manifest("ConfigChannel", "live", `prefix: app/, steps: ["50%", "100%"], bake: 1h, silence: 15s`))
 	s.commit(live, "one", "Synced")
@@ -41,7 +40,6 @@ func TestChannelRevertsToEarlierRelease(t *testing.T) {
 func TestVerdictWhileStoreIsDown(t *testing.T) {
 	tier.CI(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
 	s.operate(quick, false)
 	deploy := func(value, message string) *unstructured.Unstructured {
 		s.apply(s.pay, "{apiVersion: v1, kind: ConfigMap, metadata: {name: files}, data: {a: "+value+"}}")

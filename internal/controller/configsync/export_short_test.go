@@ -27,7 +27,6 @@ func TestExportOfChannelLayers(t *testing.T) {
 	tier.Long(t)
 	s := sharedKube(t).newFixture(t, 1)
 	s.grant("restart-rules.yaml")
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
 	s.operate(quick, true)
 	s.put(s.pay, "app/base/a.json", `{"host": "localhost", "pool": 8}`)
 	s.put(s.pay, "app/prod/a.json", `{"host": "db.prod"}`)
@@ -77,7 +76,6 @@ func TestExportOfChannelLayers(t *testing.T) {
 func TestChannelRollsOutChangedLayers(t *testing.T) {
 	tier.Long(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
 	s.operate(quick, false)
 	s.set(s.pay, "app", "prefix: app/, data: {base/a: base, eu/a: eu, prod/a: prod}")
 	export := s.export(s.pay, "web", "source: {channel: live}, format: Env")

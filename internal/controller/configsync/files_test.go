@@ -22,7 +22,6 @@ func (s *fixture) configMap(name, content string) *unstructured.Unstructured {
 func TestFilesSampleFromKustomize(t *testing.T) {
 	tier.Long(t)
 	s, dir := sharedKube(t).newFixture(t, 1), t.TempDir()
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
 	must(t, os.CopyFS(dir, os.DirFS(root+"config")))

@@ -63,7 +63,7 @@ func (k *kube) newFixture(t testing.TB, members int) *fixture {
 	s.allow(`["*"]`)
 	s.apply(s.home, fmt.Sprintf(`{apiVersion: v1, kind: Secret, stringData: {token: operator-token-of-this-test}, metadata: {name: cfg-operator,
 		ownerReferences: [{apiVersion: conclave.dev/v1, kind: RaftCluster, name: cfg, uid: %s, controller: true}]}}`, s.cluster.GetUID()))
-	s.patchStatus(s.cluster, `{"clusterID": "1", "endpoint": "http://cfg", "store": {"featureLevel": 4}}`)
+	s.patchStatus(s.cluster, `{"clusterID": "1", "endpoint": "http://cfg", "store": {"featureLevel": 9}}`)
 	return s
 }
 

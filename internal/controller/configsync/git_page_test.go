@@ -30,7 +30,6 @@ func TestGitPagePipeline(t *testing.T) {
 	must(t, err)
 	eu, us := k.newFixture(t, 1), k.newFixture(t, 1)
 	for name, s := range map[string]*fixture{"eu": eu, "us": us} {
-		s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
 		s.operate(quick, false)
 		kubeconfig.Contexts[name] = kubeconfig.Contexts[kubeconfig.CurrentContext].DeepCopy()
 		kubeconfig.Contexts[name].Namespace = s.home

@@ -38,7 +38,6 @@ func TestSharedValuesPage(t *testing.T) {
 	for _, name := range []string{s.pay, s.shop} {
 		s.apply("", "{apiVersion: v1, kind: Namespace, metadata: {name: "+name+"}}")
 	}
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 9}}`)
 	s.operate(quick, false)
 	apply := func(namespace, block string) (objects []*unstructured.Unstructured) {
 		block = strings.ReplaceAll(block, "namespace: default", "namespace: "+s.home) + "  silence: 10s\n  bake: 0s\n"

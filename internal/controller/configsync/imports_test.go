@@ -17,7 +17,6 @@ import (
 // newImportFixture has a source that serves "mode: v1", and that the team shop may read.
 func newImportFixture(t *testing.T) *fixture {
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 9}}`)
 	s.operate(quick, false)
 	s.letImport(s.shop)
 	s.shareMode("v1")
@@ -124,7 +123,7 @@ func TestImportNeedsARule(t *testing.T) {
 	s.awaitBehindMetric("cart", 0)
 	s.shareMode("v2")
 	s.wait("kafka", 8, fmt.Sprintf("kubectl -n %s describe configset cart", s.shop))
-	s.await(s.shareMode("v2"), "KeysWithdrawn", "doesn't retry what an importer has rejected")
+	s.await(s.shareMode("v2"), "KeysWithdrawn", "tries it again only if readers begin to fail")
 	s.awaitImport(cart, "state:Current", "lastRejection:Release ", "fails a schema of this namespace")
 
 	s.letImport()

@@ -126,7 +126,6 @@ func (w *waves) replaceDirectory(from, to string) {
 func TestImportWaves(t *testing.T) {
 	tier.Long(t)
 	w := &waves{fixture: sharedKube(t).newFixture(t, 1)}
-	w.patchStatus(w.cluster, `{"store": {"featureLevel": 9}}`)
 	w.operate(10*time.Second, false)
 	w.letImport(w.shop, w.home)
 	w.shareMode("v1")

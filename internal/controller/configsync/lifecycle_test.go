@@ -119,7 +119,7 @@ func TestExportAfterRecreation(t *testing.T) {
 		return s.await(s.export(s.home, "app",
 			"source: {prefix: "+prefix+"}, restart: [{kind: Deployment, name: web}, {kind: Deployment, name: worker}]"), "Synced")
 	}
-	// Release 0.2.0 wrote no records.
+	// A deploy tool may replace the labels.
 	dropRecord := func(w client.Object) {
 		must(t, s.api.Patch(t.Context(), w, client.RawPatch(types.MergePatchType, []byte(`{"metadata": {"labels": null}}`))))
 	}
@@ -222,11 +222,7 @@ func TestConfigSetMessagesInHistory(t *testing.T) {
 		t.Fatal("the key has no history")
 	}
 	s.await(s.set(s.pay, "db", "prefix: db/, data: {a: one}, message: main@1"), "Synced")
-	expect("one", "") // The status says level 4.
-	s.patchStatus(s.cluster, `{"clusterID": "2", "store": {"featureLevel": 5}}`)
-	eventually(t, "2", func() string {
-		return s.field(s.set(s.pay, "db", "prefix: db/, data: {a: one}, message: main@1"), "status.clusterID")
-	})
+	expect("one", "main@1")
 	longest := strings.Repeat("🚀", 256)
 	s.await(s.set(s.pay, "db", "prefix: db/, data: {a: two}, message: "+longest), "Synced")
 	expect("two", longest)

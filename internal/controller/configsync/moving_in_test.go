@@ -21,7 +21,6 @@ import (
 // newChartFixture returns a fixture whose store and rules allow trials. Its operator isn't running yet.
 func (k *kube) newChartFixture(t *testing.T) *fixture {
 	s := k.newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.grant("restart-rules.yaml")
 	return s
 }

@@ -13,7 +13,6 @@ import (
 func TestCopyOfOptionalSource(t *testing.T) {
 	tier.CI(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
 	const spec = "prefix: app/, waitFor: live, data: {own: key}, dataFrom: [{configMapName: env, prefix: env/, optional: true}]"
@@ -40,7 +39,6 @@ func TestCopyOfOptionalSource(t *testing.T) {
 func TestVerdictStallsChannel(t *testing.T) {
 	tier.CI(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	s.operate(quick, false)
 	live := s.channel(s.pay, "")
 	s.await(s.set(s.pay, "app", "prefix: app/web/, waitFor: live, data: {a: one}"), "Delivered")

@@ -29,7 +29,6 @@ func TestProtectedChartGetsExactCopies(t *testing.T) {
 	tier.CI(t)
 	const chart = root + "internal/cli/protect/testdata/chart/templates/all.yaml"
 	s, dir := sharedKube(t).newFixture(t, 1), t.TempDir()
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 6}}`)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
 	objects := s.applyFile(chart)

@@ -66,11 +66,10 @@ func (s *fixture) readsOf(plural, name string) *atomic.Int64 {
 	return s.reads(fmt.Sprintf("/apis/conclave.dev/v1/namespaces/%s/%s/%s", s.shop, plural, name))
 }
 
-// The wanted requests are those of 0.11.0, which has no imports.
+// The wanted requests are those of an operator without imports.
 func TestRequestsOfConfigSetWithoutImports(t *testing.T) {
 	tier.CI(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 9}}`)
 	storeRequests := s.recordStoreRequests("cart")
 	s.operate(slow, false)
 	reconcileSet := s.takeOver(access.ConfigSets)

@@ -181,7 +181,7 @@ func TestNamespaceIsolation(t *testing.T) {
 	s.allow("[" + s.pay + "]")
 	s.await(export, "NamespaceNotAllowed")
 	s.await(s.set(s.shop, "own", "prefix: db/, data: {a: b}"), "NamespaceNotAllowed")
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 3}}`)
+	s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
 	s.await(younger, "ClusterTooOld")
 }
 

@@ -40,7 +40,6 @@ type schemaFixture struct {
 
 func (k *kube) newSchemaFixture(t *testing.T, period time.Duration) *schemaFixture {
 	s := &schemaFixture{fixture: k.newFixture(t, 1)}
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	s.permit(access.Schemas)
 	s.writesLeft.Store(math.MaxInt64)
 	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.address})

@@ -79,7 +79,6 @@ func TestPasswordFromSecretToSecret(t *testing.T) {
 	tier.Long(t)
 	const imported = `conclave.dev/import: "true"`
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
 	const spec = "prefix: app/, data: {user: shop}, secretData: {password: {name: db, key: pw}}"

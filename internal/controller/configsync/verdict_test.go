@@ -62,7 +62,6 @@ func (s *fixture) wait(name string, status int, says string) {
 func TestVerdictsForDeployTools(t *testing.T) {
 	tier.CI(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	s.operate(quick, false)
 	commit := func(data string) *unstructured.Unstructured {
 		return s.set(s.pay, "app", "prefix: app/web/, waitFor: live, "+data)
@@ -125,7 +124,6 @@ func TestVerdictWithoutPolling(t *testing.T) {
 func TestIdleChannelNoticesWaitFor(t *testing.T) {
 	tier.CI(t)
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	s.operate(5*quick, false)
 	s.set(s.pay, "app", "prefix: app/, data: {a: b}")
 	live := s.await(s.channel(s.pay, ""), "Synced")

@@ -32,7 +32,6 @@ func TestConfigSetRecordsFieldWarningsOnce(t *testing.T) {
 	var changes []fieldChange
 	must(t, json.Unmarshal(text, &changes))
 	s := sharedKube(t).newFixture(t, 1)
-	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	s.operate(slow, false)
 	for i, change := range changes {
 		name := fmt.Sprint("change", i)

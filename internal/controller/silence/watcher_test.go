@@ -116,17 +116,17 @@ func TestWatcherCountsTimeFromLossOfLeader(t *testing.T) {
 	})
 }
 
-func TestWatcherUsesFallbackForOldRelease(t *testing.T) {
+func TestWatcherUsesFallbackWhilePollsFail(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := watchCluster(t)
 		for _, member := range []string{"a", "b", "c"} {
-			c.responses.Store(member, &admin.Problem{Status: 404})
+			c.responses.Store(member, &admin.Problem{Status: 503})
 		}
 		time.Sleep(50 * time.Second)
 		c.SetFallback(ledBy("a", "heard, heard, silent"))
 		c.expectContact(t, "c", admin.ContactSilent)
-		if polls, since := c.polls.Load(), c.Report().SinceLeader; polls != 3 || since != 0 {
-			t.Errorf("got %d polls and %v without a leader, want 3 and 0s", polls, since)
+		if since := c.Report().SinceLeader; since != 0 {
+			t.Errorf("got %v without a leader, want 0s", since)
 		}
 	})
 }

@@ -37,7 +37,7 @@ type world struct {
 
 func newWorld() *world {
 	w := &world{
-		o: Observed{ClusterID: "1", Level: 6, Quiet: 10 * time.Second, Now: time.Unix(1e9, 0), HasPrometheus: true},
+		o: Observed{ClusterID: "1", Quiet: 10 * time.Second, Now: time.Unix(1e9, 0), HasPrometheus: true},
 	}
 	w.o.Resource = &v1.ConfigChannel{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "pay", Name: "live"},
@@ -103,10 +103,6 @@ func (w *world) do(events string) {
 			w.rollout.ReleaseRevision = 0
 		case event == "pause":
 			w.o.Resource.Spec.ReconcilePolicy = v1.ReconcilePaused
-		case event == "level5":
-			w.o.Level = 5
-		case event == "level6":
-			w.o.Level = 6
 		case event == "patient":
 			w.o.Resource.Spec.WhileRunning = v1.WhileRunningWait
 		case event == "halt":
@@ -252,28 +248,23 @@ func TestDecide(t *testing.T) {
 
 func TestARestoreThatLacksTheStableRelease(t *testing.T) {
 	runScenarios(t, map[string]string{
-		"backup b wait complete c wait restore":                             "StableLost, stable a, starts [a b c]",
-		"backup b wait complete c wait withdraw pass restore":               "StableLost, stable a, starts [a b c]",
-		"backup b wait complete c wait withdraw pass restore d":             "StableLost, stable a, starts [a b c]",
-		"backup b wait complete pass c restore":                             "StableLost, stable a, starts [a b]",
-		"backup b wait complete c wait pause restore":                       "StableLost, stable a, starts [a b c]",
-		"backup b wait complete c wait restore wait recreate":               "StableLost, stable a, starts [a b c]",
-		"backup b wait complete c wait restore wait manual=c":               "Synced, stable c, starts [a b c]",
-		"backup b wait complete c wait restore wait manual=a":               "Overridden, stable a, starts [a b c]",
-		"backup manual=x pass restore":                                      "StableLost, stable a, starts [a]",
-		"b wait restore":                                                    "StableLost, stable , starts [a b]",
-		"b wait withdraw pass restore c":                                    "StableLost, stable , starts [a b]",
-		"b wait backup complete c wait restore":                             "Progressing, stable b, starts [a b c c]",
-		"b wait complete backup undo c wait restore":                        "Progressing, stable a, starts [a b c c]",
-		"guard backup b wait approve complete pass restore":                 "StableLost, stable a, starts [a b b!]",
-		"guard backup b wait approve complete pass restore wait approve":    "Synced, stable b, starts [a b b!]",
-		"guard b wait backup approve complete pass restore wait approve":    "Synced, stable b, starts [a b b!]",
-		"backup guard b wait approve complete pass restore":                 "StableLost, stable a, starts [a b]",
-		"level5 backup b wait complete c wait restore":                      "Progressing, stable a, starts [a b c c]",
-		"level5 backup b wait complete c wait withdraw pass restore level6": "Withdrawn, stable a, starts [a b c]",
-		"level5 backup manual=x pass restore":                               "Synced, stable a, starts [a]",
-		"level5 b wait withdraw pass restore":                               "Withdrawn, stable , starts [a b]",
-		"level5 b wait withdraw pass restore c":                             "Synced, stable c, starts [a b c]",
+		"backup b wait complete c wait restore":                          "StableLost, stable a, starts [a b c]",
+		"backup b wait complete c wait withdraw pass restore":            "StableLost, stable a, starts [a b c]",
+		"backup b wait complete c wait withdraw pass restore d":          "StableLost, stable a, starts [a b c]",
+		"backup b wait complete pass c restore":                          "StableLost, stable a, starts [a b]",
+		"backup b wait complete c wait pause restore":                    "StableLost, stable a, starts [a b c]",
+		"backup b wait complete c wait restore wait recreate":            "StableLost, stable a, starts [a b c]",
+		"backup b wait complete c wait restore wait manual=c":            "Synced, stable c, starts [a b c]",
+		"backup b wait complete c wait restore wait manual=a":            "Overridden, stable a, starts [a b c]",
+		"backup manual=x pass restore":                                   "StableLost, stable a, starts [a]",
+		"b wait restore":                                                 "StableLost, stable , starts [a b]",
+		"b wait withdraw pass restore c":                                 "StableLost, stable , starts [a b]",
+		"b wait backup complete c wait restore":                          "Progressing, stable b, starts [a b c c]",
+		"b wait complete backup undo c wait restore":                     "Progressing, stable a, starts [a b c c]",
+		"guard backup b wait approve complete pass restore":              "StableLost, stable a, starts [a b b!]",
+		"guard backup b wait approve complete pass restore wait approve": "Synced, stable b, starts [a b b!]",
+		"guard b wait backup approve complete pass restore wait approve": "Synced, stable b, starts [a b b!]",
+		"backup guard b wait approve complete pass restore":              "StableLost, stable a, starts [a b]",
 	})
 }
 
@@ -292,16 +283,13 @@ func TestWaitingReadersAndApprovers(t *testing.T) {
 		"failing pass election":              "ReadersFailing, stable a, starts [a]",
 		"failing pass election pass working": "Synced, stable a, starts [a]",
 
-		"guard b wait":          "AwaitingApproval, stable a, starts [a b]",
-		"guard b wait c":        "AwaitingApproval, stable a, starts [a b c]",
-		"guard b wait approve":  "Progressing, stable a, starts [a b]",
-		"guard b wait withdraw": "Withdrawn, stable a, starts [a b]",
-		"level5 guard backup b wait approve complete pass restore":   "AwaitingApproval, stable a, starts [a b b!]",
-		"level5 guard b wait backup approve complete pass restore":   "AwaitingApproval, stable a, starts [a b]",
-		"backup guard b wait restore":                                "ApproversLost, stable a, starts [a b]",
-		"level5 backup guard b wait approve complete pass restore c": "ApproversLost, stable a, starts [a b]",
-		"backup guard b wait restore wait guard":                     "AwaitingApproval, stable a, starts [a b b]",
-		"backup guard b wait restore wait manual=b":                  "Synced, stable b, starts [a b]",
+		"guard b wait":                              "AwaitingApproval, stable a, starts [a b]",
+		"guard b wait c":                            "AwaitingApproval, stable a, starts [a b c]",
+		"guard b wait approve":                      "Progressing, stable a, starts [a b]",
+		"guard b wait withdraw":                     "Withdrawn, stable a, starts [a b]",
+		"backup guard b wait restore":               "ApproversLost, stable a, starts [a b]",
+		"backup guard b wait restore wait guard":    "AwaitingApproval, stable a, starts [a b b]",
+		"backup guard b wait restore wait manual=b": "Synced, stable b, starts [a b]",
 	})
 }
 
@@ -310,7 +298,6 @@ func TestRefusedKeysNeverReturn(t *testing.T) {
 	events := strings.Fields("commit commit wait wait wait complete complete withdraw undo restart recreate backup backup restore")
 	for seed := range uint64(5000) {
 		random, w, scenario := rand.New(rand.NewPCG(seed, 0)), newWorld(), []string{}
-		w.o.Level = int64(5 + seed%2)
 		w.do("first wait")
 		// A status that knows more than the store is the only record.
 		refused := ""
@@ -324,7 +311,7 @@ func TestRefusedKeysNeverReturn(t *testing.T) {
 			before, served, wasHeld := len(w.starts), w.channel.Stable, w.channel.Held != ""
 			scenario = append(scenario, event)
 			w.do(event + " pass")
-			if event == "restore" && w.o.Level == 6 && !wasHeld && w.channel.Held == "" && w.channel.Stable != served {
+			if event == "restore" && !wasHeld && w.channel.Held == "" && w.channel.Stable != served {
 				t.Fatalf("%v: readers of %s get %+v", scenario, served, w.storeState)
 			}
 			if w.channel.Held != "" {
@@ -345,15 +332,15 @@ func TestRefusedKeysNeverReturn(t *testing.T) {
 	}
 }
 
-func TestReadersWaitUntilTheStableKeysAreBack(t *testing.T) {
+func TestAChannelIsHeldUntilTheStableKeysAreBack(t *testing.T) {
 	w := newWorld()
-	w.do("level5 a wait backup b wait complete pass")
+	w.do("a wait backup b wait complete pass")
 	w.storeState, w.o.ClusterID = w.backup, "2"
-	if w.do("pass"); w.o.Status.CaughtUpClusterID != "1" {
-		t.Errorf("caught up with stable release %s", w.channel.Stable)
+	if w.do("pass"); w.channel.Held == "" {
+		t.Errorf("readers get the stable release %s", w.channel.Stable)
 	}
-	if w.do("b pass"); w.o.Status.CaughtUpClusterID != "2" || w.channel.Stable != "b" {
-		t.Errorf("stable release %s, and status %+v", w.channel.Stable, w.o.Status)
+	if w.do("b pass"); w.o.Status.CaughtUpClusterID != "2" || w.channel.Stable != "b" || w.channel.Held != "" {
+		t.Errorf("channel %+v, and status %+v", w.channel, w.o.Status)
 	}
 }
 
@@ -382,12 +369,7 @@ func TestMessagesAndWarnings(t *testing.T) {
 			"lacks release b, which was stable. Readers keep what they run, and new pods without a fallback wait. A revert to the last stable keys ends the hold. " +
 				"The keys were not stable before the restore (release c: withdrawn), so check them first. " +
 				"To give all readers the keys, run: conclave rollout start pay live --now ; for the backup's values, add: --release a", ""},
-		{"level5 backup b wait complete c wait withdraw pass restore",
-			"The store lacks release b, which was stable, so readers may have older values. At feature level 6",
-			"StableLost"},
-		{"level5 backup b wait complete c wait restore", "Release c is at step", "StableLost"},
-		{"level5 backup b wait complete pass c restore", "Release c is at step", "StableLost"},
-		{"level5 backup b wait complete pass restore", "The channel serves release b, which has the keys.", ""},
+		{"backup b wait complete pass restore", "The channel serves release b, which has the keys.", ""},
 		{"b wait c wait d wait", "Release d is at step", ""},
 		{"b wait c wait d wait e wait", "replaced 3 rollouts in a row before they could end. To let each rollout end, set spec.whileRunning to Wait.",
 			"RolloutsReplaced"},
@@ -407,19 +389,17 @@ func TestMessagesAndWarnings(t *testing.T) {
 }
 
 func TestColumnsAndAnEditOfTheSteps(t *testing.T) {
-	for level, want := range map[int64][]string{5: {"1", "100%"}, 6: {"1"}} {
-		w := newWorld()
-		w.o.Level, w.o.Resource.Spec.Steps = level, []string{"1", "100%"}
-		w.do("a wait working b wait")
-		w.rollout.Step, w.rollout.Steps, w.o.Resource.Spec.Steps = 2, "1,100%", []string{"1"}
-		w.do("pass")
-		if s := w.o.Status; s.Step != "2/2" || s.Stable != "a" || *s.Readers != 3 ||
-			!slices.Equal(w.channel.Policy.Steps, want) {
-			t.Errorf("level %d: the status is %+v with the steps %q", level, s, w.channel.Policy.Steps)
-		}
-		w.do("complete election pass")
-		if s := w.o.Status; s.Step != "" || s.Stable != "b" || s.Readers != nil || len(w.channel.Policy.Steps) != 1 {
-			t.Errorf("level %d: afterwards, the status is %+v with the steps %q", level, s, w.channel.Policy.Steps)
-		}
+	w := newWorld()
+	w.o.Resource.Spec.Steps = []string{"1", "100%"}
+	w.do("a wait working b wait")
+	w.rollout.Step, w.rollout.Steps, w.o.Resource.Spec.Steps = 2, "1,100%", []string{"1"}
+	w.do("pass")
+	if s := w.o.Status; s.Step != "2/2" || s.Stable != "a" || *s.Readers != 3 ||
+		!slices.Equal(w.channel.Policy.Steps, []string{"1"}) {
+		t.Errorf("the status is %+v with the steps %q", s, w.channel.Policy.Steps)
+	}
+	w.do("complete election pass")
+	if s := w.o.Status; s.Step != "" || s.Stable != "b" || s.Readers != nil || len(w.channel.Policy.Steps) != 1 {
+		t.Errorf("afterwards, the status is %+v with the steps %q", s, w.channel.Policy.Steps)
 	}
 }

@@ -6,14 +6,12 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
-	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
 func TestDecideLayers(t *testing.T) {
 	layers := []string{"app/base/", "app/prod/"}
 	inSpec := func(o *decision.Observed) { o.Resource.Spec.Layers = layers }
 	inChannel := func(o *decision.Observed) { o.Channel.Policy.Layers = layers }
-	level8 := func(o *decision.Observed) { o.Level = store.LayersLevel }
 	isRunning := all(keys("b"), rollout("b", running, "a"))
 	for name, test := range map[string]struct {
 		given  given
@@ -21,12 +19,11 @@ func TestDecideLayers(t *testing.T) {
 		sent   []string
 		reason string
 	}{
-		"set":              {given{level8, inSpec}, decision.SetPolicy, layers, v1.ReasonProgressing},
-		"unchanged":        {given{level8, inSpec, inChannel}, decision.None, nil, v1.ReasonSynced},
-		"removed":          {given{level8, inChannel}, decision.SetPolicy, []string{}, v1.ReasonProgressing},
-		"during a rollout": {given{level8, inSpec, isRunning}, decision.None, nil, v1.ReasonProgressing},
-		"below level 8":    {given{inSpec}, decision.None, nil, v1.ReasonClusterTooOld},
-		"never used":       {given{noChannel}, decision.SetPolicy, nil, v1.ReasonProgressing},
+		"set":              {given{inSpec}, decision.SetPolicy, layers, v1.ReasonProgressing},
+		"unchanged":        {given{inSpec, inChannel}, decision.None, nil, v1.ReasonSynced},
+		"removed":          {given{inChannel}, decision.SetPolicy, []string{}, v1.ReasonProgressing},
+		"during a rollout": {given{inSpec, isRunning}, decision.None, nil, v1.ReasonProgressing},
+		"never used":       {given{noChannel}, decision.SetPolicy, []string{}, v1.ReasonProgressing},
 	} {
 		got := decision.Decide(test.given.observed())
 		if got.Action != test.action || got.Ready.Reason != test.reason || !reflect.DeepEqual(got.Policy.Layers, test.sent) {

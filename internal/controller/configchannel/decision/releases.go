@@ -25,7 +25,7 @@ type Releases struct {
 	All      []store.Release
 	Channels []store.Channel
 	Exports  []v1.ConfigExport
-	// LacksSharedBytes is set if a quota is full, and the store's releases share the versions of keys.
+	// LacksSharedBytes is set if a quota is full. Releases share the versions of keys, which count once.
 	LacksSharedBytes bool
 	// Shortfall says by how much the new release exceeds a quota. It comes from the store's error, and is the zero
 	// value if the error doesn't say.

@@ -110,7 +110,6 @@ func TestRulesOfMistakesInAfter(t *testing.T) {
 
 func TestAfterBlocksRetry(t *testing.T) {
 	retryIsDue := func(o *decision.Observed) {
-		o.Level = store.RetryLevel
 		o.Channel.Rollout.Cause = store.CauseNeverWorked
 		o.Channel.Rollout.Ended = epoch
 	}

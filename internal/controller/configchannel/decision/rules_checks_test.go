@@ -112,10 +112,7 @@ func TestRulesOfChecksBeforeAStart(t *testing.T) {
 
 func TestRulesOfChecksInARollout(t *testing.T) {
 	bake := all(checks("errors"), bRuns, baking("pod"))
-	withdraws := func(reason string) want {
-		return want{action: decision.FailCheck, reason: reason, ready: "Progressing"}
-	}
-	withCause := func(cause store.WithdrawalCause, reason string) want {
+	withdraws := func(cause store.WithdrawalCause, reason string) want {
 		return want{action: decision.FailCheck, reason: reason, cause: cause, ready: "Progressing"}
 	}
 	notANumber := decision.QueryResult{Problem: "NaN", BadSample: true}
@@ -152,18 +149,16 @@ func TestRulesOfChecksInARollout(t *testing.T) {
 			ready: "Progressing", says: "Check errors failed: the query returned 0 for reader pod.",
 		}},
 		{"two in a row withdraw", given{bake, rounds(zero, zero)},
-			withdraws("check errors failed 2 times in a row: the query returned 0 for reader pod")},
+			withdraws(store.CauseEvidence, "check errors failed 2 times in a row: the query returned 0 for reader pod")},
 		{"a pass between them resets the count", given{bake, rounds(zero, passes, zero)}, idle},
 		{"a withdrawal posts no pass",
 			given{bake, checks("latency", "errors"), round(passes, zero), after(interval), round(passes, zero)},
-			withdraws("check errors failed 2 times in a row: the query returned 0 for reader pod")},
+			withdraws(store.CauseEvidence, "check errors failed 2 times in a row: the query returned 0 for reader pod")},
 		{"a halted rollout isn't withdrawn", given{bake, halted, rounds(zero, zero)}, want{
 			ready: "Halted", says: "Check errors failed",
 		}},
-		{"a failure is evidence", given{level7, bake, rounds(zero, zero)},
-			withCause(store.CauseEvidence, "check errors failed 2 times in a row: the query returned 0 for reader pod")},
-		{"another value is inconclusive", given{level7, bake, rounds(notANumber, notANumber)},
-			withCause(store.CauseInconclusive, "inconclusive: check errors failed 2 times in a row: NaN")},
+		{"another value is inconclusive", given{bake, rounds(notANumber, notANumber)},
+			withdraws(store.CauseInconclusive, "inconclusive: check errors failed 2 times in a row: NaN")},
 		{"an error holds the rollout", given{bake, rounds(broken, broken)}, want{
 			ready: "Progressing", says: "Check errors can't run, so the rollout waits: a syntax error.",
 		}},
@@ -173,12 +168,14 @@ func TestRulesOfChecksInARollout(t *testing.T) {
 		{"a reader without a sample waits", given{bake, rounds(noSample, noSample)},
 			pending("waits for the first data for reader pod.")},
 		{"up to the timeout", given{bake, rounds(noSample, noSample, noSample, noSample)},
-			withdraws("inconclusive: check errors failed 2 times in a row: the query returned no data for reader pod within 30s")},
+			withdraws(store.CauseInconclusive,
+				"inconclusive: check errors failed 2 times in a row: the query returned no data for reader pod within 30s")},
 		{"so does a query without any", given{bake, rounds(noData)}, pending("waits for the first data.")},
 		{"a 0 from before the rollout waits", given{bake, rounds(stillZero, stillZero)},
 			pending("a result of 1 for reader pod, as it was 0 before the rollout")},
 		{"also up to the timeout", given{bake, rounds(stillZero, stillZero, stillZero, stillZero)},
-			withdraws("inconclusive: check errors failed 2 times in a row: the query returned 0 for reader pod")},
+			withdraws(store.CauseInconclusive,
+				"inconclusive: check errors failed 2 times in a row: the query returned 0 for reader pod")},
 		{"it excuses no other reader", given{
 			bake, baking("pod", "other"),
 			round(decision.QueryResult{Failing: []string{"pod", "other"}, FailedBefore: []string{"pod"}}),

@@ -182,7 +182,7 @@ func TestDroppableMustFreeEnough(t *testing.T) {
 		{"just enough", remedy.Shortfall{MissingBytes: 400, UnusedBytes: 400}.String(), 1},
 		{"the releases share their bytes", remedy.Shortfall{MissingBytes: 401, UnusedBytes: 400}.String(), 0},
 		{"an export reads the other release", remedy.Shortfall{MissingBytes: 501, UnusedBytes: 1000}.String(), 0},
-		{"a node of 0.10.0", "delete unused releases and channels, or raise the quota", 1},
+		{"a refusal without figures", "delete unused releases and channels, or raise the quota", 1},
 	} {
 		r := &decision.Releases{
 			Exports:   exportOf(v1.ExportSource{Release: "old-r2"}),

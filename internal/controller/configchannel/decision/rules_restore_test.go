@@ -70,28 +70,25 @@ func TestRulesOfRepairs(t *testing.T) {
 }
 
 func TestRulesOfAStoreThatLacksTheLastRollout(t *testing.T) {
-	stableAgain := want{
-		action: decision.StartNow, ready: "Progressing", says: "making the keys stable again", behind: true,
-	}
 	startedLater := func(o *decision.Observed) { o.Channel.Rollout.Started = epoch.Add(time.Minute) }
 	recordSettlesA := func(o *decision.Observed) { o.Status.Rollout.Digest = "a" }
 	checkRules(t, []rule{
-		{"keys that became stable are stable again, without steps", given{bBecameStable, level5}, stableAgain},
+		{"keys that became stable are stable again, without steps", given{bBecameStable, caughtUp},
+			want{action: decision.StartNow, ready: "Progressing", says: "making the keys stable again"}},
 		{"also in a deleted channel", given{keys("b"), inStatus("b", completed, "b"), noRollout},
 			want{action: decision.StartNow, ready: "Progressing"}},
 		{"unless the backup has them as stable", given{restored, inStatus("b", completed, "a"), recordSettlesA}, synced},
-		{"readers wait for a ConfigSet to write them again", given{bBecameStable, level5, keys("a")},
+		{"the record stays until a ConfigSet writes them again", given{bBecameStable, caughtUp, keys("a")},
 			want{
 				ready:  "Synced",
 				says:   "The store lacks release b, which was stable",
-				behind: true,
 				record: `b completed, stable b, settles "b"`,
 			}},
 		{"withdrawn keys don't start again", given{restored, keys("b"), inStatus("b", withdrawn, "a")},
 			want{ready: "Withdrawn", record: `b withdrawn, stable a, settles "b"`}},
 		{"nor do undone keys", given{restored, keys("b"), inStatus("b", undone, "a")}, want{ready: "Undone"}},
-		{"nor overridden keys", given{restored, inStatus("x", running, "a"), overrode, noRollout, level5},
-			want{ready: "Overridden", events: "StableLost"}},
+		{"nor overridden keys", given{restored, inStatus("x", running, "a"), overrode, noRollout, caughtUp},
+			want{ready: "Overridden"}},
 		{"keys that were rolling out start again", given{restored, keys("b"), inStatus("b", running, "a")}, starts},
 		{"newer keys start", given{restored, keys("c"), inStatus("b", withdrawn, "a")}, starts},
 		{"without the status, the keys go through the steps", given{restored, keys("b"), noRecord},
@@ -104,9 +101,7 @@ func TestRulesOfAStoreThatLacksTheLastRollout(t *testing.T) {
 
 		{"nothing starts without the lost approvers", given{restored, keys("b"), inStatus("b", running, "a"), hadApprovers},
 			want{ready: "ApproversLost", says: "conclave channel set pay live --approvers"}},
-		{"not even keys that were stable", given{bBecameStable, level5, hadApprovers}, want{
-			ready: "ApproversLost", events: "StableLost",
-		}},
+		{"not even keys that were stable", given{bBecameStable, caughtUp, hadApprovers}, want{ready: "ApproversLost"}},
 		{"with approvers it starts", given{restored, keys("b"), inStatus("b", running, "a"), hadApprovers, withApprovers},
 			starts},
 	})
@@ -125,11 +120,8 @@ func TestRulesOfHolds(t *testing.T) {
 			given{restored, inStatus("b", completed, "b"), func(o *decision.Observed) { o.Status.Rollout.Digest = "a" }},
 			synced},
 		{"once readers have the older release, a hold is too late", given{cRanOnB, caughtUp}, starts},
-		{"level 5 can only warn", given{cRanOnB, level5}, want{
-			action: decision.Start, ready: "Progressing", events: "StableLost",
-		}},
-		{"and Ready keeps saying so", given{restored, caughtUp, level5, keys("c"), inStatus("c", withdrawn, "b")},
-			want{ready: "Withdrawn", says: "readers may have older values. At feature level 6, the operator would have held the channel."}},
+		{"and Ready names the loss", given{restored, caughtUp, keys("c"), inStatus("c", withdrawn, "b")},
+			want{ready: "Withdrawn", says: "readers may have older values."}},
 
 		{"a hold names the two ways on", given{cRanOnB, channelHeld},
 			stillHeld("conclave rollout start pay live --now ; for the backup's values, add: --release a")},

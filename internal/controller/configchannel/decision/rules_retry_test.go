@@ -11,8 +11,6 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-func level7(o *decision.Observed) { o.Level = store.RetryLevel }
-
 // reconcile keeps the status of one decision for the next.
 func reconcile(o *decision.Observed) {
 	o.MatchesLastRollout = o.Channel.Rollout.Release == o.Keys.Digest
@@ -29,7 +27,7 @@ func ends(cause store.WithdrawalCause) edit {
 
 // bFailed withdraws the keys b now, while all readers work.
 func bFailed(cause store.WithdrawalCause) edit {
-	return all(level7, keys("b"), rollout("b", running, "a"), allWork, ends(cause))
+	return all(keys("b"), rollout("b", running, "a"), allWork, ends(cause))
 }
 
 // retried starts a retry in the store.
@@ -135,9 +133,6 @@ func TestRulesOfRetriesInAnOutage(t *testing.T) {
 		{"the next outage gets another", given{triedOnce, allWork, reconcile, noReaderWorks}, retriesAtOnce},
 		{"what a person withdrew is never retried", given{bFailed(store.CausePerson), noReaderWorks}, staysWithdrawn},
 		{"nor is a withdrawal without a cause", given{bFailed(""), noReaderWorks}, staysWithdrawn},
-		{"a lower level says what it lacks", given{keys("b"), rollout("b", withdrawn, "a")}, want{
-			ready: "Withdrawn", says: "Retries need feature level 7.",
-		}},
 	})
 }
 
@@ -191,15 +186,9 @@ func TestRulesDuringARetry(t *testing.T) {
 }
 
 func TestRulesOfTheNextCommit(t *testing.T) {
-	next := all(level7, rollout("b", running, "a"), keys("c"))
+	next := all(rollout("b", running, "a"), keys("c"))
 	shared := func(o *decision.Observed) { o.Channel.Rollout.Shared = true }
 	rescued := documents(store.DocumentReaders{Name: "app/", Readers: 1, Failing: 1, FailingExports: 1, Rescued: 1})
-	atLevel6 := func(trial bool) edit {
-		return func(o *decision.Observed) {
-			o.Level = 6
-			o.Readers.Readers = []store.Reader{{Kind: store.KindExport, Candidate: true, Trial: trial, Pods: []string{"pod"}}}
-		}
-	}
 	waits := want{ready: "Progressing", says: "wait for its end"}
 	checkRules(t, []rule{
 		{"new keys replace a trial or a blocked update", given{next}, starts},
@@ -208,7 +197,5 @@ func TestRulesOfTheNextCommit(t *testing.T) {
 		{"but not if they equal the stable release", given{next, shared, keys("a")}, starts},
 		{"nor for a halt", given{next, shared, halted}, starts},
 		{"nor while other readers need a fix", given{next, shared, noReaderWorks}, starts},
-		{"at level 6 they wait in the last bake", given{next, atLevel6(false)}, waits},
-		{"and not in the trial", given{next, atLevel6(true)}, starts},
 	})
 }

@@ -63,7 +63,6 @@ func TestRulesOfThePolicy(t *testing.T) {
 			ready: "Synced", record: `a completed, stable a, settles "a", guarded`,
 		}},
 		{"steps change in a rollout", given{bRuns, newSteps}, setsPolicy},
-		{"at level 5 they wait for its end", given{bRuns, newSteps, level5}, want{ready: "Progressing"}},
 		{"a pause leaves the policy alone", given{paused, newBake}, want{ready: "SyncPaused"}},
 		{"a pause creates no channel", given{paused, noChannel}, want{ready: "SyncPaused"}},
 	})
@@ -79,7 +78,7 @@ func TestRulesOfThePolicy(t *testing.T) {
 		Prefix: "app/", Steps: []string{"1", "100%"}, Reporters: []string{"configexports:pay"},
 		Checks: []string{"errors"}, TolerancePercent: new(4),
 		BakeMillis: new(int64(1000)), TimeoutMillis: new(int64(2000)),
-		SilenceMillis: new(int64(3000)), Approvers: []string{"team:pay"},
+		SilenceMillis: new(int64(3000)), Approvers: []string{"team:pay"}, Layers: []string{},
 	}
 	if got := decision.Decide(o).Policy; !reflect.DeepEqual(got, policy) {
 		t.Errorf("got %+v, want the spec's policy with the channel's approvers", got)
@@ -131,7 +130,7 @@ func TestRulesOfCoveredKeys(t *testing.T) {
 		o.Status.Rollout.Digest, o.Status.Rollout.Overrides = "a", true
 	})
 	checkRules(t, []rule{
-		{"keys that were withdrawn without a cause are never retried", given{level7, bWithdrawn},
+		{"keys that were withdrawn without a cause are never retried", given{bWithdrawn},
 			want{ready: "Withdrawn", says: "Release b was withdrawn: its reason. The keys still hold its values. Readers get release a. " +
 				"Revert or correct the change. If it was right, try it again with: conclave rollout start pay live"}},
 		{"not when they are written again", given{bWithdrawn, writtenAgain}, want{ready: "Withdrawn"}},

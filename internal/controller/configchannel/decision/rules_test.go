@@ -47,7 +47,7 @@ func (edits given) observed() *decision.Observed {
 		},
 		Status:    v1.ConfigChannelStatus{ClusterID: "1", CaughtUpClusterID: "1"},
 		Channel:   &store.Channel{Name: "live", Policy: store.ChannelPolicy{Prefix: "app/"}},
-		ClusterID: "1", Level: 6, Now: epoch.Add(time.Hour), Quiet: quiet, HasPrometheus: true,
+		ClusterID: "1", Now: epoch.Add(time.Hour), Quiet: quiet, HasPrometheus: true,
 	}
 	all(keys("a"), rollout("a", completed, "a"), all(edits...))(o)
 	if o.Channel != nil && o.Channel.Rollout != nil {
@@ -113,7 +113,6 @@ func noRecord(o *decision.Observed)         { o.Status.Rollout = nil }
 func noRollout(o *decision.Observed)        { o.Channel.Rollout, o.Channel.Stable = nil, "" }
 func noChannel(o *decision.Observed)        { o.Channel = nil }
 func noPrometheus(o *decision.Observed)     { o.HasPrometheus = false }
-func level5(o *decision.Observed)           { o.Level = 5 }
 func paused(o *decision.Observed)           { o.Resource.Spec.ReconcilePolicy = v1.ReconcilePaused }
 func waitWhileRunning(o *decision.Observed) { o.Resource.Spec.WhileRunning = v1.WhileRunningWait }
 func withApprovers(o *decision.Observed)    { o.Channel.Policy.Approvers = []string{"team:pay"} }

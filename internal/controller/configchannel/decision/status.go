@@ -39,7 +39,7 @@ func (o *Observed) setPrinterColumns(n *Next) {
 	}
 	n.Status.Stable = o.Channel.Stable
 	if r := o.runningRollout(); r != nil {
-		n.Status.Step = fmt.Sprintf("%d/%d", r.Step, o.stepCount(r))
+		n.Status.Step = fmt.Sprintf("%d/%d", r.Step, len(r.Steps.List()))
 	}
 }
 
@@ -52,14 +52,6 @@ func (o *Observed) activeReaderCount() *int32 {
 	counts := o.Readers.Counts
 	active := counts[store.ReaderAccepted] + counts[store.ReaderApplying] + counts[store.ReaderRejected]
 	return new(int32(active))
-}
-
-// stepCount returns the number of a rollout's steps.
-func (o *Observed) stepCount(r *store.Rollout) int {
-	if steps := r.Steps.List(); len(steps) > 0 {
-		return len(steps)
-	}
-	return len(o.Channel.Policy.Steps) // A store node of 0.3.0 omits the rollout's own steps.
 }
 
 // wasReplacedTooOften reports whether so many rollouts were replaced in a row that Ready should advise

@@ -162,8 +162,7 @@ func (f *Facts) AwaitsRelease() bool {
 	case f.Stable == "":
 		return isUnreleased
 	case f.Stable == cmp.Or(status.Digest, f.Copy):
-		// A running rollout may be older than the seed. And after a downgrade, version 0.8.0 knows only from
-		// status.awaitsRelease that the pods don't run the seed yet.
+		// A running rollout may be older than the seed. And the seed counts as released only once the pods run it.
 		awaitsPods := status.SkippedTrial && f.IsUpdating
 		return HasUnreleasedTemplateSeed(status) && (f.RolloutRuns || awaitsPods)
 	case f.Stable != f.Empty:

@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -158,7 +159,7 @@ type step func(*fixture)
 func newFixture() *fixture {
 	advice := store.ChannelAdvice{Rollout: 7, Last: true, Bake: time.Minute, Timeout: 100 * time.Second}
 	return &fixture{own: []podTimeline{healthy, healthy, healthy}, tried: []podTimeline{readyFrom(2)}, in: Input{
-		Level: 7, Namespace: "shop",
+		Namespace: "shop",
 		Exports: []Export{{
 			Name: "web", TrialPods: 1, Stable: "old", Candidate: Content{Digest: "new"}, Delivered: "old",
 			Reply: store.Document{ETag: "new", Release: "r2", Candidate: true, Channel: advice},
@@ -238,7 +239,6 @@ func firstStep(s *fixture)    { s.advice().Last = false }
 func lastStep(s *fixture)     { s.advice().Last = true }
 func revert(s *fixture)       { s.advice().Revert = true }
 func operatorDown(s *fixture) { s.now += 60 }
-func level6(s *fixture)       { s.in.Level = 6 }
 
 func noCandidate(s *fixture) {
 	s.export().Reply.Candidate, s.export().Candidate.Digest, s.advice().Rollout = false, "", 0
@@ -252,7 +252,7 @@ func commit(s *fixture) {
 func edit(s *fixture) {
 	noCandidate(s)
 	s.export().Reply.Release = "r1"
-	s.advice().Level = s.in.Level
+	s.advice().Level = feature.MinLevel
 	s.in.Wanted = []Content{{Digest: "edited"}}
 }
 

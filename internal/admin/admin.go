@@ -63,7 +63,7 @@ type Status struct {
 	Ready          bool   `json:"ready"`
 	NotReadyReason string `json:"notReadyReason,omitempty"`
 	// StalenessMillis is the time since the node last passed a read barrier. It is nil before the
-	// first barrier, and in the status of 0.5.0 and older.
+	// first barrier.
 	StalenessMillis *int64 `json:"stalenessMillis,omitempty"`
 	// Stale is set while the staleness exceeds two maximum election timeouts, and at least 2 s.
 	Stale bool `json:"stale,omitempty"`
@@ -86,7 +86,7 @@ type Status struct {
 	// the last applied index, oldest first. Members that differ at an equal index and version hold
 	// different states.
 	StateHashes []StateHash `json:"stateHashes,omitempty"`
-	// Capacity, Store and Access are nil in the status of a release that lacks them.
+	// Capacity, Store and Access describe the node's limits, the store's settings and access control.
 	Capacity *Capacity `json:"capacity,omitempty"`
 	Store    *Store    `json:"store,omitempty"`
 	Access   *Access   `json:"access,omitempty"`

@@ -98,7 +98,6 @@ func contactWith(member Member, electionTimeout time.Duration) Contact {
 // AwaitContacts returns the node's Contacts once their version differs from after, or unchanged when
 // the node ends the long poll. An empty version therefore waits until the node leads. It fails if the
 // node sends nothing for ContactsIdleTimeout, or for ContactsSearchTimeout if the version is empty.
-// A node of 0.5.0 or older refuses with status 404.
 func (c *Client) AwaitContacts(ctx context.Context, after string) (Contacts, error) {
 	timeout := ContactsIdleTimeout
 	if after == "" {

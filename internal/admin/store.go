@@ -38,7 +38,7 @@ type StoreChange struct {
 	HistoryAgeMillis uint64 `json:"historyAgeMillis,omitempty"`
 	HistoryRevisions uint64 `json:"historyRevisions,omitempty"`
 	FeatureLevel     uint64 `json:"featureLevel,omitempty"`
-	// HistoryVersions is 1 to 10, or NoHistoryVersions. It needs feature.RetentionLevel.
+	// HistoryVersions is 1 to 10, or NoHistoryVersions.
 	HistoryVersions int64 `json:"historyVersions,omitempty"`
 	// AccessMode sets minimumMode in the store's access document: open, report or enforced. It needs its own
 	// revision, so it can't be combined with other fields.

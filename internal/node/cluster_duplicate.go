@@ -75,7 +75,7 @@ func (n *node) stopDuplicate(hello wire.Hello) {
 // checkNotDuplicate returns an error if stopDuplicate has stopped this member before.
 //
 // Release 0.6.0 also wrote the marker in clusters of several members, where it would keep a majority down.
-// checkNotDuplicate deletes such a marker, so that the member still starts after a downgrade.
+// checkNotDuplicate deletes such a marker.
 func (n *node) checkNotDuplicate() error {
 	marker := duplicateMarker(n.options.DataDir, n.identity)
 	if _, err := os.Stat(marker); err != nil {
@@ -87,7 +87,7 @@ func (n *node) checkNotDuplicate() error {
 	}
 	n.options.Logger.Warn("ignoring the marker of a second cluster, which stops only a cluster of one", "file", marker)
 	if err := os.Remove(marker); err != nil {
-		n.options.Logger.Warn("can't delete the marker of a second cluster; delete it before a downgrade", "error", err)
+		n.options.Logger.Warn("can't delete the marker of a second cluster", "error", err)
 	}
 	return nil
 }

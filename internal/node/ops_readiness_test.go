@@ -24,7 +24,6 @@ func TestAMemberWithoutALeaderIsReadyOnlyIfTheQuorumAppearsLost(t *testing.T) {
 		{"DNS may be stale", "pod:1", nil, 35 * time.Second, false},
 		{"DNS caches have expired", "pod:1", nil, staleDNSTimeout, true},
 		{"no DNS is involved", "10.0.0.1:1", nil, leaderWaitTimeout, true},
-		{"older peers don't say", "10.0.0.1:1", replies{2: {}, 3: {}}, leaderWaitTimeout, false},
 	} {
 		m := raft.Membership{Voters: []raft.MemberID{1, 2, 3}}
 		for _, id := range m.Voters {

@@ -15,7 +15,7 @@ import (
 
 // readerHold blocks the readers of a new or restored store until the operator has written the declared rules and
 // the values of its ConfigSets (Kubernetes resources). The hold comes from Options.HoldReaders and not from the
-// log. So it applies before the node's first request, after each restart, and at every feature level. Each member
+// log. So it applies before the node's first request, and after each restart. Each member
 // limits by itself how long readers wait, so a missing operator can't block them for long.
 type readerHold struct{ ended atomic.Bool }
 

@@ -107,7 +107,15 @@ func (n *node) startMemberTasks(ctx context.Context, g *errgroup.Group, running 
 	g.Go(func() error { n.network.CheckAddress(ctx, running); return nil })
 	g.Go(func() error { n.watchRemoval(ctx, running); return nil })
 	g.Go(func() error { n.expireHold(ctx); return nil })
-	g.Go(func() error { n.maintainSettings(ctx); return nil })
+	g.Go(func() error {
+		// Start with the limits that the peers reported while the cluster formed.
+		n.poller.Reports.Merge(n.replicator.Members(), n.poller.Bootstrap.InitialReports())
+		if n.settings.SetUp(ctx) {
+			g.Go(func() error { n.settings.KeepRaised(ctx); return nil })
+			n.maintainSettings(ctx)
+		}
+		return nil
+	})
 	g.Go(func() error { n.rollouts.Run(ctx); return nil })
 	g.Go(func() error {
 		n.encryption.RunRewrites(ctx, func(onError func(error)) bool {
@@ -201,15 +209,9 @@ func (n *node) saveFirstMembership(first raft.Membership, hard raft.HardState) (
 	}, nil
 }
 
-// maintainSettings sets up a new store. Then, until ctx ends, it periodically polls the members, grows an
-// auto-sized store, and warns of settings that exceed the smallest member.
+// maintainSettings periodically polls the members, grows an auto-sized store, and warns of settings that exceed the
+// smallest member. It returns when ctx ends.
 func (n *node) maintainSettings(ctx context.Context) {
-	// Start with the limits that the peers reported while the cluster formed.
-	n.poller.Reports.Merge(n.replicator.Members(), n.poller.Bootstrap.InitialReports())
-	if !n.settings.SetUp(ctx) {
-		return
-	}
-
 	var loggedWarning string
 	warnIfOpen := sync.OnceFunc(n.accessMode.WarnIfOpen)
 	for {

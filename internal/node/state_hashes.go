@@ -23,8 +23,7 @@ import (
 //   - for the chained hash, also each multiple of entriesPerHash.
 
 const (
-	// Every entriesPerHash entries, the chained hash also takes in a part of the stored data. Members of 0.5.0
-	// and older compare only at those indexes.
+	// Every entriesPerHash entries, the chained hash also takes in a part of the stored data.
 	entriesPerHash = config.ScrubInterval
 	// hashPeriod is the period of the chained hash. A change is compared within three periods.
 	hashPeriod = 10 * time.Second

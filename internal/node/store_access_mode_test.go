@@ -17,7 +17,6 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/replicator"
 	"github.com/conclave-dev/conclave/internal/pki"
 	"github.com/conclave-dev/conclave/pkg/access"
-	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 func (c *testCluster) addOptionEdit(more func(i int, o *Options)) {
@@ -25,18 +24,15 @@ func (c *testCluster) addOptionEdit(more func(i int, o *Options)) {
 	c.editOptions = func(i int, o *Options) { before(i, o); more(i, o) }
 }
 
-func TestInitialAccessModeAppliesAtAnyLevelAndIsStoredOnce(t *testing.T) {
+func TestInitialAccessModeIsStoredOnce(t *testing.T) {
 	c, issuer := newMixedCluster(t), identitytest.New(t)
 	c.addOptionEdit(func(_ int, o *Options) { o.InitialAccessMode, o.IdentityFile = access.Enforced, issuer.File })
-	c.levels[2] = 2
 	c.startAll()
 	c.call(0, http.MethodPut, "/v1/kv/test/a", "1", http.StatusUnauthorized)
-	if a := c.status(0).Access; a.MinimumMode != "" || a.InitialMode != "enforced" ||
-		a.DefaultMode != "enforced" || !slices.Equal(a.KeyIDs, []string{issuer.KeyID}) {
+	if a := c.status(0).Access; a.DefaultMode != "enforced" || !slices.Equal(a.KeyIDs, []string{issuer.KeyID}) {
 		t.Errorf("status %+v", a)
 	}
 	for want, change := range map[string]admin.StoreChange{
-		"raise it to 3":    {AccessMode: "open"},
 		"use open, report": {AccessMode: "Open"},
 		"separate request": {AccessMode: "open", HistoryRevisions: 5},
 	} {
@@ -44,8 +40,6 @@ func TestInitialAccessModeAppliesAtAnyLevelAndIsStoredOnce(t *testing.T) {
 			t.Errorf("%+v: %v, want %q", change, err, want)
 		}
 	}
-	c.restart(2, 0, 0)
-	c.set(2, admin.StoreChange{FeatureLevel: config.AccessLevel})
 	c.awaitStatus(0, "the floor is stored", func(s *admin.Status) bool { return s.Access.MinimumMode == "enforced" })
 
 	c.set(1, admin.StoreChange{AccessMode: "report"})

@@ -30,7 +30,7 @@ func TestHistoryVersionsSurviveOtherChanges(t *testing.T) {
 	c.call(1, http.MethodPut, "/v1/settings", `{"historyVersions":0}`, http.StatusOK)
 	expect("a write of 0", 0, true)
 	c.call(1, http.MethodPut, "/v1/settings", `{"quotaBytes":8388608}`, http.StatusOK)
-	expect("an older client's write", 0, true)
+	expect("a write without the field", 0, true)
 	c.set(2, admin.StoreChange{HistoryVersions: 5})
 	c.set(2, admin.StoreChange{HistoryAgeMillis: 5000})
 	expect("two changes by the operator", 5, true)

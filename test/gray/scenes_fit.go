@@ -26,7 +26,7 @@ import (
 
 const (
 	// referenceCost is the result of measureConnectionCost on a machine for which the scenes' quotas are right.
-	// There, a TLS connection costs a member of release 0.7.0 about 1.2 ms.
+	// There, a TLS connection costs a member about 1.2 ms.
 	referenceCost = 1200 * time.Microsecond
 	// minMachineFactor is the lowest factor that a fast machine gets. A member spends 4 to 8 millicores on heartbeats
 	// and timers, however fast the CPU is. With smaller quotas, that fixed cost decides whether a scene passes.

@@ -27,7 +27,7 @@ func Program(t testing.TB, name string) string {
 
 // Build is like Program, but returns an error instead of failing a test.
 func Build(name string) (string, error) {
-	buildOnce := sync.OnceValues(func() (string, error) { return build(name) })
+	buildOnce := sync.OnceValues(func() (string, error) { return build(name, "./cmd/"+name) })
 	if earlier, found := builds.LoadOrStore(name, buildOnce); found {
 		buildOnce = earlier.(func() (string, error))
 	}
@@ -37,14 +37,23 @@ func Build(name string) (string, error) {
 // initialDir is the folder of the package under test. A test may change the working directory later.
 var initialDir, _ = os.Getwd()
 
-func build(name string) (string, error) {
+// moduleRoot returns the folder of go.mod.
+func moduleRoot() (string, error) {
 	list := exec.Command("go", "list", "-m", "-f", "{{.Dir}}")
 	list.Dir = initialDir
 	out, err := list.Output()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", list, err)
 	}
-	root := strings.TrimSpace(string(out))
+	return strings.TrimSpace(string(out)), nil
+}
+
+// build builds a program into bin/test. args are further flags of go build, and the package.
+func build(name string, args ...string) (string, error) {
+	root, err := moduleRoot()
+	if err != nil {
+		return "", err
+	}
 	if err := ReadSources(root); err != nil {
 		return "", err
 	}
@@ -57,7 +66,8 @@ func build(name string) (string, error) {
 	staged := fmt.Sprint(program, ".", os.Getpid())
 	_ = os.Link(program, staged) // The first build has nothing to link.
 	defer func() { _ = os.Remove(staged) }()
-	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", staged, "./cmd/"+name)
+	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", staged)
+	cmd.Args = append(cmd.Args, args...)
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {

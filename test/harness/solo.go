@@ -17,8 +17,17 @@ type Solo struct {
 	index uint64
 }
 
-// NewSolo returns a Solo with an empty state.
-func NewSolo() *Solo { return &Solo{State: config.NewState()} }
+// NewSolo returns a Solo with an empty store at the newest feature level, like a new cluster's.
+func NewSolo() *Solo {
+	command, err := (&config.FirstLevel{Level: config.FeatureLevel}).Encode()
+	if err != nil {
+		panic(err)
+	}
+	s := &Solo{State: config.NewState(), index: 1}
+	s.State.Apply(s.index, config.Stamp{}, config.Origin{}, command)
+	s.State.Publish()
+	return s
+}
 
 // Propose implements config.Replicator.
 func (s *Solo) Propose(_ context.Context, command []byte, _ bool) (config.Result, error) {

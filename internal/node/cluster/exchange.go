@@ -84,7 +84,7 @@ func (s *Poller) requestReport(ctx context.Context, m raft.Member, own wire.Boot
 	return frame, err
 }
 
-// exchangeReport requests a status frame on the established connection. Members up to 0.5.0 refuse the request.
+// exchangeReport requests a status frame on the established connection.
 func (s *Poller) exchangeReport(ctx context.Context, id raft.MemberID) (wire.Bootstrap, error) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()

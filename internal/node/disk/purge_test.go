@@ -37,7 +37,7 @@ func TestPurgerUnderConstantPurges(t *testing.T) {
 			defer p.State.Publish()
 			return p.State.Apply(index, config.Stamp{}, config.Origin{}, command).Revision
 		}
-		apply(&config.FirstLevel{Level: config.FloorLevel})
+		apply(&config.FirstLevel{Level: config.FeatureLevel})
 		newest, finished, rewrites := apply(&config.Purge{Namespace: "pay"}), uint64(0), 0
 		ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
 		defer cancel()

@@ -26,8 +26,7 @@ const (
 // The real member is the process that the membership's address leads to. Comparing addresses isn't enough: the
 // recorded one may be an alias or a proxy of this node, and a copy may run with the original's settings. So the
 // node dials its own recorded address (a self-probe). It stays out of the cluster if another process answers, or
-// if its address differs and no connection for this member has arrived yet. A check in the copy also protects
-// originals that run an older version.
+// if its address differs and no connection for this member has arrived yet.
 type copyGuard struct {
 	// checked is closed once dials stop waiting: after the first self-probe, after selfProbeWait, or if no probe is
 	// needed.

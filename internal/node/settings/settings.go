@@ -28,9 +28,9 @@ type Manager struct {
 	state      *config.State
 	replicator *replicator.Replicator
 	poller     *cluster.Poller
-	// setupDone is closed once setUpStore has succeeded. Until then, clients' writes to a new store wait.
-	setupDone chan struct{}
-	// setupErr holds the result of the last call of setUpStore.
+	// setupDone is set once setUpStore has succeeded. Until then, clients' writes to a new store wait.
+	setupDone atomic.Bool
+	// setupErr holds the result of the last attempt to set up or raise the store.
 	setupErr atomic.Pointer[error]
 }
 
@@ -42,7 +42,6 @@ func NewManager(name string, state *config.State, poller *cluster.Poller, logger
 		state:      state,
 		replicator: poller.Replicator,
 		poller:     poller,
-		setupDone:  make(chan struct{}),
 	}
 }
 
@@ -64,7 +63,7 @@ func (s *Manager) PutSettings(ctx context.Context, put config.PutSettings) (conf
 
 // completeAndWrite fills in the omitted fields from the current settings, and writes the result. A request without
 // a precondition fails with config.ErrConflict if the settings change meanwhile. It could otherwise bring back an
-// old HistoryVersions, such as the one from before a raise.
+// old HistoryVersions.
 func (s *Manager) completeAndWrite(ctx context.Context, put config.PutSettings) (config.Result, error) {
 	view, err := s.currentView(ctx)
 	if err != nil {

@@ -138,7 +138,7 @@ func decideStale(s state, o observation) state {
 // fail even if the peers are healthy.
 func stalePhase(s state, o observation) Phase {
 	peerKeepsUp := o.peerSteady && o.now.Sub(s.staleSince) >= maxHold
-	// A peer that is still starting, or runs 0.6.0, doesn't say whether the leader is steady.
+	// A peer that is still starting doesn't say whether the leader is steady.
 	staysCutOff := o.now.Sub(s.cutOffSince) >= maxHold
 	if o.majorityLagging && !peerKeepsUp && !staysCutOff {
 		return Holding

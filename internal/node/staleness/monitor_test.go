@@ -232,7 +232,7 @@ func TestPeerTableAllOverloaded(t *testing.T) {
 	}
 }
 
-// A peer of 0.6.0 only says whether it is current.
+// A peer that is still starting only says whether it is current.
 func TestPeerTableInfersLagging(t *testing.T) {
 	var table peerTable
 	for _, step := range []struct {

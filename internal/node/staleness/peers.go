@@ -50,7 +50,7 @@ type Peer struct {
 	HasSteadyPeer bool
 	// HasLeader is set if the peer leads, or follows a leader.
 	HasLeader bool
-	// Starved is set if the peer has recently lacked CPU. A peer of 0.10.0 never says so.
+	// Starved is set if the peer has recently lacked CPU.
 	Starved bool
 }
 
@@ -95,7 +95,7 @@ func (t *peerTable) record(peer Peer, now time.Time) {
 	if !peer.Current {
 		behindAt = now
 	}
-	// A peer of 0.6.0 never says that it lags, but its replies show it.
+	// A peer that is still starting doesn't say that it lags, but its replies show it.
 	if now.Sub(behindAt) < laggingWindow {
 		peer.Lagging = true
 	}

@@ -113,7 +113,6 @@ func start(t *testing.T, scale func(Dimension) int) *Store {
 	})
 	s.URL = server.URL
 
-	s.Send("PUT /v1/settings", fmt.Sprintf(`{"featureLevel": %d}`, config.FeatureLevel))
 	s.addKeys(40 * scale(Keys))
 	s.addChannels(10 * scale(Channels))
 	s.addRules(50 * scale(Rules))

@@ -19,9 +19,9 @@ import (
 
 func TestAccessIsAdoptedAfterAnUpgradeWithoutARefusal(t *testing.T) {
 	tier.Long(t)
-	released, issuer, flags := firstReleasedNode(t), identitytest.New(t), tokenFile(t)
+	released, issuer, flags := releasedNode(t), identitytest.New(t), tokenFile(t)
 	c := newCluster(t, 3, flags...)
-	oldCLI, cli := c.commandLine(compat.V010.Program(t, "conclave")),
+	oldCLI, cli := c.commandLine(compat.Last().Program(t, "conclave")),
 		c.commandLine(buildCLI(t), "--client-token-file", flags[1])
 	current := nodeBinary(t)
 	for _, n := range c.nodes {
@@ -55,7 +55,6 @@ func TestAccessIsAdoptedAfterAnUpgradeWithoutARefusal(t *testing.T) {
 		t.Error("the upgrade alone wrote audit lines")
 	}
 
-	cli("", "settings", "set", "--feature-level", "3")
 	ciToken := strings.TrimSpace(cli("", "access", "token", "create", "ci", "--for", "1h"))
 	apps.add(ciToken, "PUT /v1/kv/pay/db/url", "PUT /v1/kv/pay/app.json")
 	// Never suggested.

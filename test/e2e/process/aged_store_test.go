@@ -14,13 +14,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/internal/sizing"
 	"github.com/conclave-dev/conclave/pkg/client"
-	compat "github.com/conclave-dev/conclave/test/compat/release"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// The tests in this file fill a store of the production sample's size, and check what feature level 9 keeps.
+// The tests in this file fill a store of the production sample's size, and check what it keeps.
 
 const (
 	sampleStoreBytes = 64 << 20
@@ -38,10 +38,10 @@ type storeUsage struct {
 	Parts client.UsageParts
 }
 
-// usage returns the store's usage. query is "?parts=1", or empty for a node that lacks that parameter.
-func (c *cluster) usage(query string) (usage storeUsage) {
+// usage returns the store's usage.
+func (c *cluster) usage() (usage storeUsage) {
 	c.t.Helper()
-	mustSucceed(c.t, json.Unmarshal([]byte(c.callAsAdmin("GET /v1/usage"+query, "").value), &usage))
+	mustSucceed(c.t, json.Unmarshal([]byte(c.callAsAdmin("GET /v1/usage?parts=1", "").value), &usage))
 	return usage
 }
 
@@ -122,11 +122,11 @@ func (f *agedFleet) fill() (refusals int64) {
 	})
 	for refusals == 0 {
 		if f.round == 10 {
-			f.t.Fatalf("ten deploys haven't filled the quota: %v", f.usage(""))
+			f.t.Fatalf("ten deploys haven't filled the quota: %v", f.usage())
 		}
 		refusals = f.deploy(agedEnvironments...)
 	}
-	for f.usage("").OldestRevision == 0 {
+	for f.usage().OldestRevision == 0 {
 		f.deploy()
 	}
 	return refusals
@@ -135,33 +135,25 @@ func (f *agedFleet) fill() (refusals int64) {
 func TestAgedClusterIsRaisedAndDeploysAgain(t *testing.T) {
 	tier.Long(t)
 	c := newCluster(t, 3, tokenFile(t)...)
-	for _, n := range c.nodes {
-		n.program = releasedNode(t, compat.V090)
-	}
-	c.start()
-	c.awaitReady()
+	c.startReleasedAt(t, feature.RetentionLevel-1)
 	c.resizeStore(sampleStore)
 	// This key reserves room for the keys of the load.
 	c.callAsAdmin("PUT /v1/kv/reserve/k", `"`+numbered(0, 100_000)+`"`)
 	fleet := &agedFleet{cluster: c}
 	refusals := fleet.fill()
-	full := c.usage("")
+	full := c.usage()
 	c.callAsAdmin("DELETE /v1/kv/reserve/k", "")
 
 	l := startLoad(t, c, requestTimeout)
 	for _, n := range c.nodes {
 		l.awaitWrites(20)
-		n.stop()
-		n.program = ""
-		n.start()
-		n.awaitReady()
+		n.restartAs(nodeBinary(t))
 	}
 	l.awaitWrites(20)
-	c.commandLine(buildCLI(t))("", "settings", "set", "--feature-level", "9", "--timeout", "1m")
-	raised := c.usage("?parts=1")
+	raised := c.usage()
 	for range 3 {
 		if got := fleet.deploy(agedEnvironments...); got > 0 {
-			t.Fatalf("the quota refused %d rollouts after the raise, want none: %v", got, c.usage("?parts=1"))
+			t.Fatalf("the quota refused %d rollouts after the raise, want none: %v", got, c.usage())
 		}
 	}
 	l.finish(t)
@@ -185,9 +177,9 @@ func TestAgedClusterIsRaisedAndDeploysAgain(t *testing.T) {
 		return nil
 	})
 	c.expectSameStateHash()
-	t.Logf("EVIDENCE aged upgrade: 0.9.0 refused %d rollouts with %d MiB live and %d of history; after the raise %v; "+
+	t.Logf("EVIDENCE aged upgrade: level 8 refused %d rollouts with %d MiB live and %d of history; after the raise %v; "+
 		"after 1,800 rollouts and 200 reverts %v; meanwhile %s", refusals, full.Bytes>>20, full.HistoryBytes>>20, raised,
-		c.usage("?parts=1"), l.recorder.summary())
+		c.usage(), l.recorder.summary())
 }
 
 // Tiny keys take the most memory for their charge. They fill the live keys, releases that share nothing, the archive
@@ -218,10 +210,10 @@ func TestMemoryHoldsAFullArchive(t *testing.T) {
 				writeFolder(folder, value)
 			}
 		}
-		return "tiny keys: " + c.usage("?parts=1").String()
+		return "tiny keys: " + c.usage().String()
 	})
 	expectFull := func() storeUsage {
-		usage := c.usage("?parts=1")
+		usage := c.usage()
 		isFull := func(bytes, limit int64) bool { return bytes > limit*9/10 }
 		if !isFull(usage.Bytes, sampleStoreBytes) || !isFull(usage.HistoryBytes, sampleStoreBytes) ||
 			!isFull(usage.Parts.ArchiveBytes, sampleStoreBytes/2) {
@@ -278,7 +270,7 @@ func TestPurgedArchiveIsInNoFileAndNoLaterBackup(t *testing.T) {
 	rotated := c.awaitCall(rotation).revision
 	await(t, "only the archive has the value", func() error {
 		c.callAsAdmin("PUT /v1/kv/other/k", "1")
-		if oldest := c.usage("").OldestRevision; oldest < rotated {
+		if oldest := c.usage().OldestRevision; oldest < rotated {
 			return fmt.Errorf("history starts at revision %d, want at least %d", oldest, rotated)
 		}
 		return nil

@@ -138,12 +138,7 @@ func TestAgentWithLayersReleasesAndFallback(t *testing.T) {
 	c := startCluster(t, 1)
 	c.setKey("app/a", "base")
 	c.setKey("prod/a", "prod")
-	await(t, "the feature level of releases", func() error {
-		if a := c.awaitCall(apiCall{line: "PUT /v1/releases/e2e/v1", body: `{"prefix":""}`}); !a.served() {
-			return fmt.Errorf("%v", a)
-		}
-		return nil
-	})
+	c.mustCall("PUT /v1/releases/e2e/v1", `{"prefix":""}`)
 	flags := []string{"--overlay=prod/", "--format=properties", "--to=DIR/out", "--copy=DIR/copy"}
 	live := c.newAgent(append(flags, `--on-change=run:sh -c 'cat "$0" >> $DIR/seen' {}`)...)
 	live.start()

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/internal/feature"
 )
 
 // backupFixture holds a backup of format 1 and feature level 3. Every later
@@ -43,6 +45,7 @@ func TestBackupOfFormat1RestoresUnderAnAccessFloor(t *testing.T) {
 			bootstrapFromFixture(t, n)
 		}
 		c.awaitReady()
+		n.expectLevel(feature.MinLevel)
 		if a := c.localRead(n, "db/url"); succeeded(a) != (floor.mode == "report") {
 			t.Errorf("%+v: an anonymous read got %v", floor, a)
 		}

@@ -3,6 +3,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -33,12 +34,15 @@ func mustSucceed(t testing.TB, err error) {
 	}
 }
 
-// backupCLI runs conclave against a cluster and an S3 server of its own.
+// backupCLI runs conclave against a cluster.
 type backupCLI struct {
 	t       testing.TB
 	cluster *cluster
-	s3      *s3.Server
-	wrap    []string
+	// s3 may be nil if no command uses a bucket.
+	s3   *s3.Server
+	wrap []string
+	// program, if not empty, runs instead of the default conclave program.
+	program string
 }
 
 func newBackupCLI(c *cluster) backupCLI {
@@ -59,12 +63,15 @@ func (b backupCLI) command(args ...string) *exec.Cmd {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*waitTimeout)
 	b.t.Cleanup(cancel)
-	line := slices.Concat(b.wrap, []string{program}, args)
+	line := slices.Concat(b.wrap, []string{cmp.Or(b.program, program)}, args)
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.Env = []string{
 		"CONCLAVE_ENDPOINT=http://" + b.cluster.nodes[0].http, "CONCLAVE_OPS=" + strings.Join(ops, ","),
 		"CONCLAVE_ADMIN_TOKEN=" + adminToken,
-		"CONCLAVE_S3_ENDPOINT=" + b.s3.Endpoint, "AWS_ACCESS_KEY_ID=" + s3.AccessKey, "AWS_SECRET_ACCESS_KEY=" + s3.SecretKey,
+	}
+	if b.s3 != nil {
+		cmd.Env = append(cmd.Env,
+			"CONCLAVE_S3_ENDPOINT="+b.s3.Endpoint, "AWS_ACCESS_KEY_ID="+s3.AccessKey, "AWS_SECRET_ACCESS_KEY="+s3.SecretKey)
 	}
 	return cmd
 }

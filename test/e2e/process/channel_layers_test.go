@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	compat "github.com/conclave-dev/conclave/test/compat/release"
 	"github.com/conclave-dev/conclave/test/tier"
 )
@@ -18,26 +19,20 @@ func wantOutput(t *testing.T, got, want string) {
 	}
 }
 
-func TestLayersWithStoreAndClientOf050(t *testing.T) {
+func TestLayersInRaisedStoreWithReleasedClient(t *testing.T) {
 	tier.CI(t)
-	c := newCluster(t, 1)
+	c := newCluster(t, 1, tokenFile(t)...)
 	n := c.nodes[0]
-	n.program = releasedNode(t, compat.V050)
-	c.start()
-	c.awaitReady()
-	released := c.commandLine(compat.V050.Program(t, "conclave"))
+	c.startReleasedAt(t, feature.LayersLevel-1)
+	released := c.commandLine(compat.Last().Program(t, "conclave"))
 	current := c.commandLine(buildCLI(t))
 	for _, layer := range []string{"base", "staging", "prod"} {
 		released("", "put", namespace, layer+"/host", "--value", "db."+layer)
 	}
-	current("", "channel", "set", namespace, "prod")
-	current("", "rollout", "start", namespace, "prod")
+	released("", "channel", "set", namespace, "prod")
+	released("", "rollout", "start", namespace, "prod")
 
-	n.stop()
-	n.program = nodeBinary(t)
-	n.start()
-	n.awaitReady()
-	current("", "settings", "set", "--feature-level", "8")
+	n.restartAs(nodeBinary(t))
 	current("", "channel", "set", namespace, "prod", "--layer", "base/", "--layer", "prod/")
 	current("", "rollout", "start", namespace, "prod", "--now") // New layers need a release that records them.
 

@@ -9,7 +9,7 @@
 //	paused       for longer than an election takes; clocks an hour off
 //	cut off      by a full or partial network partition; without a quorum
 //	changed      from one member to five and back
-//	upgraded     from each release and back
+//	upgraded     from the latest release and back
 //
 // Clients retry writes with an idempotency key, so they know every outcome. They
 // check that each write applied once, and that watches delivered all of them.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
-	compat "github.com/conclave-dev/conclave/test/compat/release"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -39,50 +39,34 @@ func (v versions) check(c *cluster) {
 	}
 }
 
-func TestEditedFilesOutliveAReturnToTheReleaseAndLevel6(t *testing.T) {
+// The raise turns compression on, and the latest release must still read what a newer member wrote.
+func TestEditedFilesOutliveRaiseAndDowngrade(t *testing.T) {
 	tier.Long(t)
-	released := releasedNode(t, compat.V030)
 	runInParallel(t)
 	c, file := newCluster(t, 3, tokenFile(t)...), versions{}
-	c.nodes[0].program = released
-	c.start()
-	c.awaitReady()
-	restart := func(n *node, program string) {
+	c.startReleasedAt(t, feature.CompressionLevel-1)
+	crashInto := func(n *node, program string) {
 		n.kill()
 		n.program = program
 		n.start()
 		n.awaitReady()
 	}
+	file.edit(c, 20, 50_000)
+	crashInto(c.nodes[1], nodeBinary(t))
+	crashInto(c.nodes[2], nodeBinary(t))
 	c.makeLeader(c.nodes[1])
 	file.edit(c, 20, 50_000)
-	restart(c.nodes[1], released) // on the write-ahead log of a small segment
-	c.makeLeader(c.nodes[2])
 	file.edit(c, 4, 1<<20)
-	restart(c.nodes[2], released) // on a small segment and a normal one
 	file.check(c)
-	if settings := c.callAsAdmin("GET /v1/settings", "").value; !strings.Contains(settings, `"featureLevel":5`) {
-		t.Fatalf("the settings are %s", settings)
-	}
 
-	restart(c.nodes[1], "")
-	restart(c.nodes[2], "")
 	l := startLoad(t, c, requestTimeout)
 	l.awaitWrites(1100) // Members hash their state every 1,024 entries.
 	l.finish(t)
 	c.expectSameStateHash()
 
-	restart(c.nodes[0], "")
-	await(t, "raise the level", func() error {
-		if a := c.call(c.nodes[0],
-			apiCall{token: adminToken, line: "PUT /v1/settings", body: `{"featureLevel":6}`}); !succeeded(a) {
-			return fmt.Errorf("%v", a)
-		}
-		return nil
-	})
-	file.edit(c, 20, 50_000)
-	each(c.nodes, (*node).kill)
-	c.start()
-	c.awaitReady()
+	for _, n := range c.nodes {
+		crashInto(n, releasedNode(t))
+	}
 	file.check(c)
 }
 

@@ -152,13 +152,18 @@ func TestExampleCommands(t *testing.T) {
 	target, err := filepath.Abs(examplesDir + "reader.mjs")
 	mustSucceed(t, err)
 	mustSucceed(t, os.Symlink(target, dir+"reader.mjs"))
-	f := newExampleFixture(t, 1, []exampleProgram{
+	expectCommandsFollowRollouts(t, []exampleProgram{
 		{"python", append(python, examplesDir+"reader.py")},
 		{"node", append(node, dir+"reader.mjs")},
 		{"java", append(java, examplesDir+"ConfigReader.java")},
 		{"go", []string{dir + "reader"}},
 	})
-	_, err = f.admin.DeleteChannel(t.Context(), "pay", "live", client.ChannelWriteOptions{})
+}
+
+// expectCommandsFollowRollouts requires that reader programs accept good releases, and reject a bad one.
+func expectCommandsFollowRollouts(t *testing.T, programs []exampleProgram) {
+	f := newExampleFixture(t, 1, programs)
+	_, err := f.admin.DeleteChannel(t.Context(), "pay", "live", client.ChannelWriteOptions{})
 	mustSucceed(t, err)
 	_, err = f.admin.SetChannel(t.Context(), "pay", "live", client.ChannelPolicy{Prefix: "app/"},
 		client.ChannelWriteOptions{})

@@ -13,7 +13,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	compat "github.com/conclave-dev/conclave/test/compat/release"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -45,10 +44,9 @@ func (s memorySample) String() string {
 	return fmt.Sprintf("%d MiB resident, %d MiB of heap, %d MiB of state", s.resident>>20, s.heap>>20, s.state>>20)
 }
 
-func startChurn(t *testing.T, program string) *churn {
+func startChurn(t *testing.T) *churn {
 	c := newCluster(t, 3, tokenFile(t)...)
 	for _, n := range c.nodes {
-		n.program = program
 		n.limitMemory(churnMemoryBytes)
 	}
 	c.start()
@@ -194,7 +192,7 @@ func churnRounds(multiple int64) int64 {
 
 func TestMemoryLevelsOffUnderChurn(t *testing.T) {
 	tier.Long(t)
-	c := startChurn(t, nodeBinary(t))
+	c := startChurn(t)
 	roundsPerStep := churnRounds(tier.Size[int64](4, 20)) / churnSteps
 	// The peaks are those of the first and the second half.
 	var residentPeaks [2]int64
@@ -220,18 +218,4 @@ func TestMemoryLevelsOffUnderChurn(t *testing.T) {
 		}
 	}
 	c.expectSameStateHash()
-}
-
-// The churn would prove nothing if 0.10.0, which keeps deleted values, passed it too.
-func TestChurnShowsTheLeakOfTheRelease(t *testing.T) {
-	tier.Release(t)
-	c := startChurn(t, releasedNode(t, compat.V0100))
-	const roundsPerStep = 40
-	for last := int64(roundsPerStep); last < churnRounds(4); last += roundsPerStep {
-		mustSucceed(t, c.runUntil(last))
-		if c.sample().leaks() {
-			return
-		}
-	}
-	t.Error("the heap of 0.10.0 follows its state, want a churn that shows its leak")
 }

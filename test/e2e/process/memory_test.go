@@ -91,35 +91,28 @@ func TestMemoryHoldsAStoreWhoseSettingsDoNotFit(t *testing.T) {
 	c.expectSurvival(func() string { return "256 MiB of history, " + stored.slowClients(c.nodes[0]) })
 }
 
-func TestMemoryHoldsTheStoreThatKilledTheRelease(t *testing.T) {
+// The store gets the default sizes and a full history, and then moves to a member that is too small for them.
+func TestMemoryHoldsStoreWithOversizedSettings(t *testing.T) {
 	tier.Long(t)
-	c := newCluster(t, 1)
+	c := newCluster(t, 1, "--memory-limit", "off")
 	n := c.nodes[0]
-	n.program = firstReleasedNode(t)
-	if *encrypted { // 0.1.0 has no encryption.
-		n.dropFlag(keyFileFlag)
-	}
-	n.limitMemory(512 << 20)
 	c.start()
 	c.awaitReady()
-	// The release tier writes until the kernel kills the released node for lack of memory. The other tiers kill
-	// it once its history is full.
-	acknowledged := 0
-	for acknowledged < tier.Size(600, 5000) && succeeded(c.do(n, rewrite(acknowledged+1))) {
-		acknowledged++
+	const written = 600
+	for revision := 1; revision <= written; revision++ {
+		if a := c.do(n, rewrite(revision)); a.revision != uint64(revision) || !succeeded(a) {
+			t.Fatalf("write %d: %v", revision, a)
+		}
 	}
-	if tier.Full() {
-		t.Logf("EVIDENCE memory: the release ended after %d writes: %v", acknowledged, n.wait())
-	}
-	n.discard()
-	n.wait()
-	n.program = ""
+	n.kill()
+	n.dropFlag("--memory-limit")
+	n.limitMemory(512 << 20)
 	c.expectSurvival(func() string {
 		c.start()
 		c.awaitReady()
-		// 256 MiB of history hold 536 such values. One more write may have been applied.
-		oldest := max(1, acknowledged-535)
-		for revision := oldest; revision <= acknowledged; revision++ {
+		// 256 MiB of history hold 536 such values.
+		const oldest = written - 535
+		for revision := oldest; revision <= written; revision++ {
 			a := c.do(n, request{
 				method: http.MethodGet, key: "one", query: fmt.Sprint("revision=", revision), timeout: waitTimeout,
 			})
@@ -127,12 +120,12 @@ func TestMemoryHoldsTheStoreThatKilledTheRelease(t *testing.T) {
 				t.Fatalf("revision %d: %.200s", revision, a)
 			}
 		}
-		return fmt.Sprintf("the release's store starts with revisions %d to %d", oldest, acknowledged)
+		return fmt.Sprintf("the oversized store starts with revisions %d to %d", oldest, written)
 	})
 	if fit := n.metric(t, "conclave_settings_fit"); fit != 0 {
 		t.Errorf("conclave_settings_fit is %v for settings that don't fit", fit)
 	}
-	c.expectSurvival(func() string { return "the release's store, " + c.rewriteWithoutRetry(tier.Size(200, 1500)) })
+	c.expectSurvival(func() string { return "the oversized store, " + c.rewriteWithoutRetry(tier.Size(200, 1500)) })
 	c.expectSurvival(c.refusesUntilHistoryIsLowered)
 }
 

@@ -133,35 +133,32 @@ func TestWebhookGetsRolloutEventsDespiteKills(t *testing.T) {
 	t.Logf("%d rounds: the receiver took %d messages of %d attempts", rounds, len(webhook.messages), len(webhook.seen))
 }
 
-func TestTheLogWorksBetweenThisVersionAndOneWithoutEvents(t *testing.T) {
+func TestLogWorksBetweenThisVersionAndRelease(t *testing.T) {
 	tier.Long(t)
 	runInParallel(t)
 	program, err := cliBinary()
 	mustSucceed(t, err)
 	c := startCluster(t, 1)
-	conclave, released := c.commandLine(program), c.commandLine(compat.V030.Program(t, "conclave"))
+	conclave, released := c.commandLine(program), c.commandLine(compat.Last().Program(t, "conclave"))
 	conclave("", "put", namespace, "app/v", "--value", "good")
 	conclave("", "channel", "set", namespace, "live", "--prefix", "app/")
 	released("", "rollout", "start", namespace, "live")
 	released("", "put", namespace, "app/v", "--value", "bad")
 	released("", "rollout", "start", namespace, "live", "--now")
 	released("", "rollout", "undo", namespace, "live", "--reason", "latency rose")
-	if got := conclave("", "log"); strings.Count(got, "channel live: release ") != 3 ||
-		!strings.Contains(got, "latency rose\n    channel live: ") {
-		t.Errorf("this version shows\n%s", got)
-	}
-	want := regexp.MustCompile(`^\d+ .* latency rose\n\d+ .*\n    modified app/v: good -> bad\n\d+ .*\n    created app/v: good\n$`)
-	if got := released("", "log"); !want.MatchString(got) {
-		t.Errorf("0.3.0 shows\n%s", got)
+	for _, got := range []string{conclave("", "log"), released("", "log")} {
+		if strings.Count(got, "channel live: release ") != 3 || !strings.Contains(got, "latency rose\n    channel live: ") {
+			t.Errorf("the log is\n%s\nwant three releases and the reason of the undo", got)
+		}
 	}
 
 	old := newCluster(t, 1)
-	old.nodes[0].program = releasedNode(t, compat.V030)
+	old.nodes[0].program = releasedNode(t)
 	old.start()
 	old.awaitReady()
 	old.commandLine(program)("", "put", namespace, "k", "--value", "v")
 	if got := old.commandLine(program)("", "log"); !strings.Contains(got, "created k: v") {
-		t.Errorf("with a node of 0.3.0, the log is\n%s", got)
+		t.Errorf("with a released node, the log is\n%s", got)
 	}
 }
 

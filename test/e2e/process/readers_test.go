@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
-	compat "github.com/conclave-dev/conclave/test/compat/release"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -25,22 +24,23 @@ func (n *node) awaitReaders(part string) {
 	})
 }
 
-func TestReadersAreIncompleteWhileAMemberIsOld(t *testing.T) {
+func TestReadersAreListedAcrossVersions(t *testing.T) {
 	tier.Long(t)
 	runInParallel(t)
 	c := newCluster(t, 3, tokenFile(t)...)
 	old, current := c.nodes[0], c.nodes[1]
-	old.program = releasedNode(t, compat.V020)
+	old.program = releasedNode(t)
 	c.start()
 	c.awaitReady()
 	c.setKey("app/mode", "one")
-	a := c.newAgent("--to=DIR/out.json") // It reads from the old member.
+	a := c.newAgent("--reader=sidecar", "--to=DIR/out.json") // It reads from the old member.
 	a.start()
 	a.awaitStatus(`"ready":true`)
-	c.makeLeader(current)
-	current.awaitReaders(`"complete":false,"incomplete":"member a runs a version that forwards no reports`)
-	c.makeLeader(old)
-	current.awaitReaders(`"complete":false,"incomplete":"the leader's version keeps no reports`)
+	for _, leader := range []*node{current, old} {
+		c.makeLeader(leader)
+		current.awaitReaders(`"name":"sidecar"`)
+		current.awaitReaders(`"complete":true`)
+	}
 	c.setKey("app/mode", "two")
 	a.awaitText("the file", func() string { return a.read("out.json") }, strings.Contains, "two")
 }

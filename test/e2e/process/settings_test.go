@@ -14,7 +14,7 @@ import (
 
 func TestReleasedMembersApplyAutoSizedSettingsAndCleanup(t *testing.T) {
 	tier.Long(t)
-	released := firstReleasedNode(t)
+	released := releasedNode(t)
 	c := newCluster(t, 3, tokenFile(t)...)
 	current, old := c.nodes[0], c.nodes[1]
 	current.args = append(current.args, "--memory-limit", "512MiB")
@@ -24,23 +24,6 @@ func TestReleasedMembersApplyAutoSizedSettingsAndCleanup(t *testing.T) {
 	store, err := current.admin().ChangeStore(t.Context(), admin.StoreChange{})
 	if err != nil || store.SettingsRevision != 1 || store.Warning != "" {
 		t.Fatalf("the new store isn't fitted: %+v, %v", store, err)
-	}
-	_, err = current.admin().ChangeStore(t.Context(), admin.StoreChange{FeatureLevel: 2})
-	if err == nil || !strings.Contains(err.Error(), old.name+" (knows level 1)") {
-		t.Errorf("raising the level: %v", err)
-	}
-	attach, err := http.NewRequest(http.MethodPut, "http://"+current.http+"/v1/schemas/test/",
-		strings.NewReader(`{"$schema":"http://json-schema.org/draft-07/schema#"}`))
-	if err != nil {
-		t.Fatal(err)
-	}
-	attach.Header.Set("Content-Type", "application/json")
-	refusal, err := http.DefaultClient.Do(attach)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if refusal.Body.Close(); refusal.StatusCode != http.StatusConflict {
-		t.Errorf("attaching a schema that released members can't compile: status %d, want 409", refusal.StatusCode)
 	}
 	var puts []string
 	for i := range 64 {

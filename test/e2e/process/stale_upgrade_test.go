@@ -14,24 +14,25 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// insideWithReleased is insideOwnNetwork for a test that runs a program of 0.5.0, the last
-// release without forwarding. It builds the program first, because that may need the network.
+// insideWithReleased is insideOwnNetwork for a test that runs a program of the latest release. It builds the
+// program first, because that may need the network.
 func insideWithReleased(t *testing.T, name string) (program string, isInside bool) {
 	t.Helper()
-	program = compat.V050.Program(t, name)
+	program = compat.Last().Program(t, name)
 	return program, insideOwnNetwork(t)
 }
 
-// cutUnderLoad forms the cluster, cuts it, sets app/mode to "new" and calls check.
+// cutUnderLoad forms the cluster, cuts it, and requires that the stale member forwards a read.
 // Then it heals the cut, and checks the clients' history.
-func (p *partialPartition) cutUnderLoad(t *testing.T, check func()) {
+func (p *partialPartition) cutUnderLoad(t *testing.T) {
 	t.Helper()
 	p.form()
 	l := startLoad(t, p.cluster, time.Second)
 	l.awaitWrites(20)
 	p.cut()
 	p.put(p.leader, "app/mode", "new")
-	check()
+	p.stale.awaitUnready()
+	p.expectForwarded("a read", p.read(p.stale, "app/mode"), "new")
 	l.awaitWrites(50)
 	p.leader.expectProbePasses("/readyz")
 	p.peer.expectProbePasses("/readyz")
@@ -42,45 +43,15 @@ func (p *partialPartition) cutUnderLoad(t *testing.T, check func()) {
 	p.expectSameStateHash()
 }
 
-// expectNoForwarding requires that the stale member fails a linearizable read and stays ready.
-func (p *partialPartition) expectNoForwarding() {
-	p.t.Helper()
-	if got := p.read(p.stale, "app/mode"); !got.unavailable() {
-		p.t.Errorf("a linearizable read: got %v, want 503 or 504", got)
-	}
-	if got := p.localRead(p.stale, "app/mode"); got.value != "old" {
-		p.t.Errorf("a local read: got %v, want the old value", got)
-	}
-	p.stale.expectProbePasses("/readyz")
-}
-
-func TestPartialPartitionWithReleasedLeader(t *testing.T) {
+func TestPartialPartitionWithReleasedPeers(t *testing.T) {
 	tier.Long(t)
 	released, isInside := insideWithReleased(t, "node")
 	if !isInside {
 		return
 	}
 	p := newPartialPartition(t, 3)
-	p.leader.program = released
-	p.cutUnderLoad(t, func() {
-		p.stale.awaitUnready()
-		p.expectForwarded("a read", p.read(p.stale, "app/mode"), "new")
-	})
-}
-
-// A peer of 0.5.0 doesn't say that it is current, so the stale member must not rely on it.
-func TestPartialPartitionWithReleasedPeer(t *testing.T) {
-	tier.Long(t)
-	released, isInside := insideWithReleased(t, "node")
-	if !isInside {
-		return
-	}
-	p := newPartialPartition(t, 3)
-	p.peer.program = released
-	p.cutUnderLoad(t, func() {
-		p.stale.awaitStale()
-		p.expectNoForwarding()
-	})
+	p.leader.program, p.peer.program = released, released
+	p.cutUnderLoad(t)
 }
 
 func TestPartialPartitionOfReleasedMember(t *testing.T) {
@@ -91,7 +62,7 @@ func TestPartialPartitionOfReleasedMember(t *testing.T) {
 	}
 	p := newPartialPartition(t, 3)
 	p.stale.program = released
-	p.cutUnderLoad(t, p.expectNoForwarding)
+	p.cutUnderLoad(t)
 }
 
 func TestStaleMemberWithReleasedCommandLine(t *testing.T) {
@@ -117,7 +88,7 @@ func TestStaleMemberWithReleasedCommandLine(t *testing.T) {
 	if got := watch.logTail(); err != nil || !strings.Contains(got, want) {
 		t.Errorf("conclave watch: got %q and the error %v, want %q", got, err, want)
 	}
-	t.Logf("EVIDENCE stale member: a watch of 0.5.0 had the change after %v", time.Since(began).Round(time.Millisecond))
+	t.Logf("EVIDENCE stale member: a watch of the release had the change after %v", time.Since(began).Round(time.Millisecond))
 
 	p.stale.awaitUnready()
 	p.commandLine(released, staleFirst)("newer", "put", namespace, "app/mode", "-")
@@ -157,5 +128,5 @@ func TestStaleMemberWithReleasedAgent(t *testing.T) {
 	}
 	a.stop()
 	p.leader.awaitReaders(`"name":"sidecar","state":"leaving"`)
-	t.Logf("EVIDENCE stale member: an agent of 0.5.0 had three changes after %v", delays)
+	t.Logf("EVIDENCE stale member: an agent of the release had three changes after %v", delays)
 }

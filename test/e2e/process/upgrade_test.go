@@ -3,38 +3,38 @@
 package process
 
 import (
+	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/feature"
+	"github.com/conclave-dev/conclave/pkg/client"
 	compat "github.com/conclave-dev/conclave/test/compat/release"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestRollingUpgradeAndDowngradeLoseNothing(t *testing.T) {
 	tier.CI(t)
-	upgradeAndDowngrade(t, compat.Last())
-}
-
-func TestRollingUpgradeFromOlderReleasesLosesNothing(t *testing.T) {
-	tier.Long(t)
-	for _, r := range compat.Older() {
-		t.Run(r.Version, func(t *testing.T) { upgradeAndDowngrade(t, r) })
+	for _, level := range []uint64{feature.ChannelLevel, compat.Last().Level} {
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			c := newCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "200")...)
+			c.startReleasedAt(t, level)
+			c.upgradeAndDowngrade(t)
+		})
 	}
 }
 
-func upgradeAndDowngrade(t *testing.T, r compat.Release) {
-	released, current := releasedNode(t, r), nodeBinary(t)
-	c := newCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "200")...)
-	for _, n := range c.nodes {
-		n.program = released
-	}
-	c.start()
-	c.awaitReady()
+// upgradeAndDowngrade takes a cluster of the latest release to this version and back, member by member and under load.
+func (c *cluster) upgradeAndDowngrade(t *testing.T) {
+	released, current := releasedNode(t), nodeBinary(t)
 	l := startLoad(t, c, requestTimeout)
+	var served int64
 	for _, program := range []string{current, released} {
 		for _, n := range c.nodes {
+			app := startSteadyClient(t, c)
 			l.keyGeneration.Add(1)
 			l.awaitWrites(100)
 			n.stop()
@@ -42,11 +42,14 @@ func upgradeAndDowngrade(t *testing.T, r compat.Release) {
 			n.program = program
 			n.start()
 			n.awaitReady()
-			if status, err := n.status(); err != nil || (status.Version == r.Version) != (program == released) {
+			status, err := n.status()
+			if err != nil || (status.Version == compat.Last().Version) != (program == released) {
 				t.Fatalf("node %s should run %s: status %+v, error %v", n.name, program, status, err)
 			}
+			n.expectLevel(feature.MinLevel)
 			c.makeLeader(n) // Each version leads the other, as a minority and as a majority.
 			l.awaitWrites(100)
+			served += app.finish()
 			l.end()
 			c.expectSameStateHash()
 			l = l.restart()
@@ -54,17 +57,59 @@ func upgradeAndDowngrade(t *testing.T, r compat.Release) {
 	}
 	l.awaitWrites(20)
 	l.finish(t)
+	t.Logf("EVIDENCE upgrade and back: the Go client made %d writes and as many reads", served)
+}
+
+// A steadyClient writes a key and reads it back, without credentials. Unlike a load, it retries at another member as an
+// application does, and any error that remains fails the test.
+type steadyClient struct {
+	loopGroup
+	cluster *cluster
+	store   *client.Client
+	rounds  atomic.Int64
+}
+
+func startSteadyClient(t *testing.T, c *cluster) *steadyClient {
+	var endpoints []string
+	for _, n := range c.nodes {
+		endpoints = append(endpoints, "http://"+n.http)
+	}
+	store, err := client.New(client.Options{Endpoints: endpoints})
+	mustSucceed(t, err)
+	s := &steadyClient{cluster: c, store: store}
+	t.Cleanup(func() { s.stop(); store.Close() })
+	s.repeat(func(context.Context) bool {
+		// The end of the loop must not cancel a request.
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
+		defer cancel()
+		value := fmt.Sprint(s.rounds.Add(1))
+		if _, err := store.Put(ctx, namespace, "steady", []byte(value), client.PutOptions{}); err != nil {
+			t.Errorf("Put(%s): %v", value, err)
+			return false
+		}
+		if entry, err := store.Get(ctx, namespace, "steady", client.ReadOptions{}); err != nil || string(entry.Value) != value {
+			t.Errorf("Get = %+v, %v, want %s", entry, err, value)
+			return false
+		}
+		return true
+	})
+	return s
+}
+
+// finish waits for further rounds, stops the client and returns the number of its rounds.
+func (s *steadyClient) finish() int64 {
+	s.cluster.awaitCount("the Go client is served", s.rounds.Load, int(s.rounds.Load())+2)
+	s.stop()
+	return s.rounds.Load()
 }
 
 func TestMixedVersionsFormAClusterAndExchangeSnapshots(t *testing.T) {
 	tier.Long(t)
-	current, mixes := nodeBinary(t), map[string][]string{}
-	for _, r := range compat.All {
-		released := releasedNode(t, r)
-		mixes["to "+r.Version] = []string{released, current, current}
-		mixes["from "+r.Version] = []string{current, released, released}
-	}
-	for name, programs := range mixes {
+	released, current := releasedNode(t), nodeBinary(t)
+	for name, programs := range map[string][]string{
+		"to the release":   {released, current, current},
+		"from the release": {current, released, released},
+	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "100")...)
 			for i, n := range c.nodes {
@@ -99,13 +144,10 @@ func TestMixedVersionsFormAClusterAndExchangeSnapshots(t *testing.T) {
 	}
 }
 
-// firstReleasedNode returns the path of the node of 0.1.0, which knows only feature level 1.
-func firstReleasedNode(t *testing.T) string { return releasedNode(t, compat.V010) }
-
-// releasedNode returns the path of a released node program.
-func releasedNode(t *testing.T, r compat.Release) string {
+// releasedNode returns the path of the latest release's node program.
+func releasedNode(t *testing.T) string {
 	t.Helper()
-	return r.Program(t, "node")
+	return compat.Last().Program(t, "node")
 }
 
 // makeLeader transfers the leadership to n.

@@ -40,6 +40,7 @@ The nodes of a new cluster find each other through --initial-peers, or through t
 SRV records of a headless Service (--discovery-service and --initial-members).
 To join an existing cluster, start a node with --initial-state existing, --cluster-id
 and --address, then run "conclave members add".
+A new cluster that listens beyond loopback needs TLS or --insecure, and enforces access rules.
 Every flag can also be set in a YAML file (--config), without the leading dashes.
 The command line overrides the file.`,
 		Example: `  node --name a --data-dir /var/lib/a --initial-peers a=127.0.0.1:8401,b=127.0.0.1:8411,c=127.0.0.1:8421 \
@@ -97,6 +98,8 @@ func (s *settings) addFlags(c *cobra.Command) {
 	f.StringVar(&o.ServerTLS, "server-tls", "",
 		"directory with a second tls.crt and tls.key for --https, for the names that it covers, except localhost and this node's")
 	f.StringVar(&o.OpsTLS, "ops-tls", "", "directory with tls.crt, tls.key and, for client certificates, ca.crt: TLS on the operations port")
+	f.BoolVar(&o.Insecure, "insecure", false,
+		"let a new cluster listen beyond loopback without TLS, and don't warn of that")
 	f.StringSliceVar(&o.Hosts, "hosts", nil, "host names that clients may use, besides IP addresses and localhost; \"name.*\" matches any suffix")
 	f.StringVar(&o.AdminTokenFile, "admin-token-file", "",
 		"file with the admins' bearer tokens, for /admin and the client ports")
@@ -117,7 +120,7 @@ func (s *settings) addFlags(c *cobra.Command) {
 	f.StringVar(&o.PlaintextTokens, "plaintext-tokens", "",
 		"tokens sent without TLS in enforced mode: allowed or refused (default: refused with --client-tls)")
 	f.StringVar((*string)(&o.InitialAccessMode), "initial-access-mode", "",
-		"minimum access mode until the store has one: open, report or enforced")
+		"minimum access mode until the store has one: open, report or enforced (default: enforced for a new store whose client port listens beyond loopback)")
 	f.BoolVar(&s.console, "console", true, "serve the web console at /console/ on the client ports")
 	s.log.addFlags(c)
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// logStartupProblems logs the problems of the data directory that waiting won't solve.
+// logStartupProblems logs the problems of the data directory and the settings that waiting won't solve.
 func (n *node) logStartupProblems() {
 	space := n.log.Space()
 	headroom, _ := n.log.Headroom()
@@ -17,6 +17,9 @@ func (n *node) logStartupProblems() {
 	}
 	if state := n.log.State(); state.Faulty {
 		n.options.Logger.Error("the log is corrupt", "remedy", lostLogReason(state, n.self.ID))
+	}
+	if warning := n.plaintextWarning(); warning != "" {
+		n.options.Logger.Warn("ports without TLS", "detail", warning)
 	}
 	n.logClusterProblems()
 }

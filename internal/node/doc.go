@@ -7,6 +7,7 @@
 //
 //	node.go, options*.go, exit_codes.go      Run; the node type owns all parts
 //	replica.go, ports.go, rollout_driver.go  connect the replica, the ports and the rollout driver
+//	ports_exposure.go                        the rules for a new cluster that other machines can reach
 //	cluster_*.go                             detect this member's removal, and a duplicate of it
 //	state_*.go                               apply the log to the state, and compare members' states
 //	read_*.go                                detect staleness, and forward reads to a peer

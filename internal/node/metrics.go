@@ -72,6 +72,8 @@ var (
 	keysSample     = metric.Gauge("conclave_store_keys", "Keys in the store.")
 	liveSample     = metric.Gauge("conclave_store_live_bytes",
 		"Bytes of the keys and values in the store, as quotas count them.")
+	plaintextSample = metric.Gauge("conclave_plaintext_ports",
+		"Ports that listen beyond loopback without TLS. It is 0 with --insecure, and under the operator.")
 )
 
 // Describe implements prometheus.Collector. A node that forms its cluster has
@@ -83,6 +85,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	ready, _ := operations{m.node}.Ready()
 	readySample.Emit(ch, metric.Bool(ready))
 	buildSample.Emit(ch, 1, runtime.Version(), m.node.options.Version)
+	plaintextSample.Emit(ch, float64(len(m.node.plaintextPorts())))
 	view := m.node.state.View()
 	revisionSample.Emit(ch, float64(view.Revision))
 	keysSample.Emit(ch, float64(view.Keys))

@@ -96,10 +96,15 @@ func Run(ctx context.Context, o Options, started func(Addresses)) error {
 	if err := n.options.recoverAtStart(ctx); err != nil {
 		return err
 	}
+	if _, err := badgerlog.ReadIdentity(o.DataDir); errors.Is(err, badgerlog.ErrNotFormatted) {
+		if err := n.checkFormation(ctx); err != nil {
+			return err
+		}
+	}
 	if err := n.openDataDir(); err != nil {
 		return err
 	}
-	if err := n.checkNotDuplicate(); err != nil {
+	if err := n.checkLog(ctx); err != nil {
 		return errors.Join(err, n.log.Close())
 	}
 	n.restore = n.newPendingRestore()
@@ -168,7 +173,7 @@ func (n *node) prepare() (err error) {
 		Staleness:     n.reportedStaleness,
 		ForkBackups:   n.forkBackupPaths,
 	}
-	n.settings = settings.NewManager(o.Name, n.state, n.poller, o.Logger)
+	n.settings = settings.NewManager(o.Name, o.DataDir, n.state, n.poller, o.Logger)
 	n.store, err = config.NewStore(n.state, n.replicator, config.StoreOptions{
 		MaxWatches:       n.ports.MaxWatches(),
 		Ready:            n.checkServable,
@@ -220,6 +225,15 @@ func (n *node) openDataDir() (err error) {
 	n.rewriter.Log = n.log
 	n.encryption.Refresh()
 	return nil
+}
+
+// checkLog returns an error if the node may not start with the log that it has opened.
+func (n *node) checkLog(ctx context.Context) error {
+	if err := n.checkNotDuplicate(); err != nil || !n.startedEmpty() {
+		return err
+	}
+	// An earlier start, with other settings, may have formatted the directory without forming a cluster.
+	return n.checkFormation(ctx)
 }
 
 // run starts the node's goroutines and waits for them to end.

@@ -88,6 +88,8 @@ type Options struct {
 	PeerTLS   string
 	ClientTLS string
 	OpsTLS    string
+	// Insecure lets a new cluster listen beyond loopback without TLS, and ends the warnings about that.
+	Insecure bool
 	// ServerTLS is a directory with a second certificate for the HTTPS port. A client gets it if it asks
 	// for a name that the certificate covers, except localhost and names whose first label is Name.
 	ServerTLS string
@@ -115,7 +117,8 @@ type Options struct {
 	// PlaintextTokens says whether enforced mode accepts tokens without TLS: "allowed" or "refused". Default:
 	// the value in IdentityFile, or else refused if the node serves HTTPS.
 	PlaintextTokens string
-	// InitialAccessMode is the minimum access mode until the store has its own minimumMode.
+	// InitialAccessMode is the minimum access mode until the store has its own minimumMode. Without it, a new
+	// store is enforced if a client port listens beyond loopback.
 	InitialAccessMode access.Mode
 	// Audit receives the audit log. Nil discards it.
 	Audit io.Writer
@@ -367,6 +370,11 @@ func isClusterID(s string) bool {
 // maxLevel returns the newest feature level that this node knows.
 func (o *Options) maxLevel() uint64 { return cmp.Or(o.maxFeatureLevel, config.FeatureLevel) }
 
+// hasAdmin reports whether an admin can authenticate on a client port, by a token or by a certificate.
+func (o Options) hasAdmin() bool {
+	return o.AdminTokenFile != "" || (o.OpsTLS != "" && o.ClientTLS != "")
+}
+
 // validateAccess checks the options for access control.
 func (o Options) validateAccess() []error {
 	var errs []error
@@ -374,9 +382,7 @@ func (o Options) validateAccess() []error {
 		errs = append(errs, fmt.Errorf("initial-access-mode: %q is unknown; use open, report or enforced",
 			o.InitialAccessMode))
 	}
-	acceptsAdminCertificates := o.OpsTLS != "" && o.ClientTLS != ""
-	hasAdmin := o.AdminTokenFile != "" || acceptsAdminCertificates
-	if o.InitialAccessMode == access.Enforced && !hasAdmin {
+	if o.InitialAccessMode == access.Enforced && !o.hasAdmin() {
 		errs = append(errs, fmt.Errorf("initial-access-mode: %s needs an admin to write the first rule; set admin-token-file", access.Enforced))
 	}
 	if !slices.Contains([]string{"", "allowed", "refused"}, strings.ToLower(o.PlaintextTokens)) {

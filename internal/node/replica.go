@@ -95,11 +95,6 @@ func (n *node) replicaOptions(state raft.State, storage disk.GuardedLog) replica
 // startMemberTasks starts the background tasks that need a running replica.
 func (n *node) startMemberTasks(ctx context.Context, g *errgroup.Group, running *replica.Replica) {
 	g.Go(func() error {
-		if n.poller.Bootstrap.Announcement().FirstFeatureLevel != 0 {
-			// FirstFeatureLevel is set only if this process saw the cluster form. Delay readiness then, so that
-			// the first clients read the store's final settings.
-			_ = n.settings.AwaitSetup(ctx)
-		}
 		n.becomeReady(ctx, running)
 		n.staleness.Run(ctx)
 		return nil
@@ -159,6 +154,11 @@ func (n *node) formCluster(ctx context.Context, empty raft.State) (raft.State, e
 	if first == nil {
 		n.options.Logger.Warn("the cluster exists without this member; waiting to be added", "member", n.self.ID.String())
 		return empty, nil
+	}
+	if n.enforcesByDefault() {
+		if err := n.settings.MarkForEnforcement(); err != nil {
+			return raft.State{}, err
+		}
 	}
 	return n.saveFirstMembership(*first, empty.HardState)
 }

@@ -132,7 +132,7 @@ func TestOpenNodeWarnsOnceBeyondLoopback(t *testing.T) {
 		mode access.Mode
 		want int
 	}{
-		"open on all addresses": {host: "0.0.0.0", want: 1},
+		"open on all addresses": {host: "0.0.0.0", mode: access.Open, want: 1},
 		"open on loopback":      {host: "127.0.0.1"},
 		"enforced":              {host: "0.0.0.0", mode: access.Enforced},
 	} {
@@ -144,7 +144,7 @@ func TestOpenNodeWarnsOnceBeyondLoopback(t *testing.T) {
 			t.Cleanup(func() { logFile.Close() })
 			c := newMixedCluster(t)
 			c.addOptionEdit(func(i int, o *Options) {
-				o.InitialAccessMode = test.mode
+				o.InitialAccessMode, o.Insecure = test.mode, true
 				o.statusPollInterval = 10 * time.Millisecond
 				if i == 0 {
 					o.HTTP = strings.Replace(o.HTTP, "127.0.0.1", test.host, 1)

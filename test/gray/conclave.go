@@ -39,6 +39,8 @@ func (s conclave) command(m *member) []string {
 		"--peer", m.address(peerPort),
 		"--ops", m.address(opsPort),
 		"--operator-token-file", s.lab.operatorTokenFile(),
+		"--insecure",
+		"--initial-access-mode", "open",
 	}
 	for name, value := range nodeTiming {
 		command = append(command, "--"+name, value.String())

@@ -2,7 +2,6 @@ package settings
 
 import (
 	"context"
-	"errors"
 
 	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/feature"
@@ -20,12 +19,6 @@ func needsRaise(view *config.View) bool {
 	return view.Settings.FeatureLevel < feature.MinLevel
 }
 
-// IsRaising reports whether the member should stay unready because the store's raise is pending. It is false while a
-// full disk blocks the raise: that lasts until an admin acts, and reads must go on meanwhile.
-func (s *Manager) IsRaising() bool {
-	return needsRaise(s.state.View()) && s.diskFullError() == nil
-}
-
 // KeepRaised raises the store to feature.MinLevel whenever it is lower, until ctx ends. Call it after SetUp.
 //
 // One check at the start isn't enough. A member whose log has forked loads the leader's snapshot, which may be from
@@ -37,9 +30,6 @@ func (s *Manager) KeepRaised(ctx context.Context) {
 		}
 	}
 }
-
-// errRaiseConflict means that the settings changed between the read and the write of a raise.
-var errRaiseConflict = errors.New("the settings changed during the raise")
 
 // raise makes one attempt to raise the store to feature.MinLevel. Unlike checkRaise it polls no member, so that a dead
 // member can't block it. Every program that speaks an accepted peer protocol knows that level.
@@ -61,7 +51,7 @@ func (s *Manager) raise(ctx context.Context) error {
 		return err
 	}
 	if !applied {
-		return errRaiseConflict
+		return errConflict
 	}
 	s.logger.Info("raised the store's feature level", "from", view.Settings.FeatureLevel, "to", feature.MinLevel)
 	return nil

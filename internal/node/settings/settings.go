@@ -24,6 +24,7 @@ type Manager struct {
 
 	// name is this member's name.
 	name       string
+	dataDir    string
 	logger     *slog.Logger
 	state      *config.State
 	replicator *replicator.Replicator
@@ -34,10 +35,11 @@ type Manager struct {
 	setupErr atomic.Pointer[error]
 }
 
-// NewManager returns the Manager of the member with a name.
-func NewManager(name string, state *config.State, poller *cluster.Poller, logger *slog.Logger) *Manager {
+// NewManager returns the Manager of the member with a name and a data directory.
+func NewManager(name, dataDir string, state *config.State, poller *cluster.Poller, logger *slog.Logger) *Manager {
 	return &Manager{
 		name:       name,
+		dataDir:    dataDir,
 		logger:     logger,
 		state:      state,
 		replicator: poller.Replicator,

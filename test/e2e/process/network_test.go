@@ -86,8 +86,16 @@ func (net *network) run(name string, args ...string) {
 	run(net.t, name, args...)
 }
 
-// newClusterIn configures one node on each host of the network, and starts none.
+// newClusterIn is like newExposedCluster, but the nodes accept the lack of TLS, and their store is open.
 func newClusterIn(t *testing.T, net *network, flags ...string) *cluster {
+	t.Helper()
+	// A file lets the latest release ignore a setting that it doesn't know.
+	config := backupTestFile(t, "{insecure: true, optional-settings: [insecure], initial-access-mode: open}")
+	return newExposedCluster(t, net, append([]string{"--config", config}, flags...)...)
+}
+
+// newExposedCluster configures one node on each host of the network, and starts none.
+func newExposedCluster(t *testing.T, net *network, flags ...string) *cluster {
 	t.Helper()
 	c := newClusterAt(t, net.hosts, flags...)
 	for i, n := range c.nodes {

@@ -63,13 +63,14 @@ func TestRaiseByMemberThatJoinsReleasedCluster(t *testing.T) {
 	c.startReleasedAt(t, feature.ChannelLevel)
 	late := c.nodes[2]
 	late.program = nodeBinary(t)
+	late.joinAsExisting(c)
 	c.replaceDisk(late)
 	late.expectLevel(feature.MinLevel)
 	c.awaitPut(late, "after", "value")
 	c.expectSameStateHash()
 }
 
-// replaceDisk replaces a member as the manual describes: the node loses its data, and returns as a new member.
+// replaceDisk wipes a node's data, and lets it return as a new member. Its flags stay the same.
 func (c *cluster) replaceDisk(n *node) {
 	c.t.Helper()
 	n.kill()
@@ -80,12 +81,17 @@ func (c *cluster) replaceDisk(n *node) {
 	cli.add(n)
 }
 
+// joinAsExisting gives a node the flags with which it waits to be added to a cluster.
+func (n *node) joinAsExisting(c *cluster) {
+	n.t.Helper()
+	status, err := c.nodes[0].status()
+	mustSucceed(n.t, err)
+	n.args = append(n.args, "--initial-state", "existing", "--cluster-id", status.ClusterID, "--address", n.peer)
+}
+
 // add starts a node with an empty data directory, and makes it a voter.
 func (b backupCLI) add(n *node) {
 	b.t.Helper()
-	status, err := b.cluster.nodes[0].status()
-	mustSucceed(b.t, err)
-	n.args = append(n.args, "--initial-state", "existing", "--cluster-id", status.ClusterID, "--address", n.peer)
 	n.start()
 	await(b.t, "node "+n.name+" answers", func() error { _, err := n.status(); return err })
 	b.expect(0, "", "members", "add", "--node", "http://"+n.ops, "--promote", "--timeout", "1m")

@@ -9,7 +9,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
-	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/exportmeta"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -76,7 +76,7 @@ func (r *reconciler) copyHasKeys(ctx context.Context, export *v1.ConfigExport) (
 		files[name] = string(entry.Value)
 		size += len(name) + len(entry.Value)
 	}
-	return configsync.DigestFiles(files) == status.Digest, nil
+	return exportmeta.Digest(files) == status.Digest, nil
 }
 
 // allReadersAreExports reports whether the channel is known to have no other reader, such as an agent.

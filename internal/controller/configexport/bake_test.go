@@ -11,6 +11,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/exportmeta"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
@@ -141,7 +142,7 @@ func TestBakeLearnsNoLivenessLoop(t *testing.T) {
 func TestRollbackKeepsPodsOfTheLastRestart(t *testing.T) {
 	f := newTemplateFixture(t)
 	f.rollOut("better")
-	changed, err := time.Parse(time.RFC3339, f.objects["ConfigMap/web-a"].GetAnnotations()[changedAnnotation])
+	changed, err := time.Parse(time.RFC3339, f.objects["ConfigMap/web-a"].GetAnnotations()[exportmeta.ChangedAnnotation])
 	if err != nil {
 		t.Fatal(err)
 	}

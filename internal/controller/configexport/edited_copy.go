@@ -10,15 +10,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/conclave-dev/conclave/internal/controller/configexport/podread"
+	"github.com/conclave-dev/conclave/internal/exportmeta"
 )
 
 // The repair of an edited copy restarts nothing. But a container that started before the repair may have read the edit,
 // so the delivery and its bake wait until that pod is restarted.
 
 const (
-	// editedAnnotation lists the intervals in which a copy had an edit, newest first, as "FROM/TO FROM/TO". It is
-	// written with the repair, so it survives the operator's death. status.delivery.edits survives the copy's deletion.
-	editedAnnotation = "conclave.dev/edited"
 	maxEditIntervals = 5
 	// editNoticeTime is the time within which a running operator sees an edit.
 	editNoticeTime = 30 * time.Second
@@ -30,7 +28,7 @@ func (o *observed) copyIsEdited() bool { return o.copy.isDamaged && o.object != 
 func (o *observed) editIntervals() []string {
 	var intervals []string
 	if o.object != nil {
-		intervals = strings.Fields(o.object.GetAnnotations()[editedAnnotation])
+		intervals = strings.Fields(o.object.GetAnnotations()[exportmeta.EditedAnnotation])
 	}
 	if record := o.export.Status.Delivery; record != nil {
 		intervals = append(intervals, record.Edits...)
@@ -67,7 +65,7 @@ func haveSameStart(a, b string) bool {
 // endEdit gives the newest interval an end, unless it has one.
 func (o *observed) endEdit(intervals []string) {
 	if hasUnrepairedEdit(intervals) {
-		intervals[0] += sortableTime(o.now.Add(podread.WriteMargin))
+		intervals[0] += sortableTime(o.now.Add(exportmeta.WriteMargin))
 	}
 }
 
@@ -85,7 +83,7 @@ func (o *observed) recordEdits(d *delivery) {
 		return
 	}
 	o.endEdit(intervals)
-	record := labels.Set{editedAnnotation: strings.Join(intervals, " ")}
+	record := labels.Set{exportmeta.EditedAnnotation: strings.Join(intervals, " ")}
 	d.object.SetAnnotations(labels.Merge(d.object.GetAnnotations(), record))
 }
 

@@ -11,6 +11,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/exportmeta"
 )
 
 // files maps the keys of a ConfigMap or Secret to text or binary values.
@@ -71,11 +72,11 @@ func (f files) split() (data map[string]string, binaryData map[string][]byte) {
 func (f files) digest() string {
 	fallback, hasFallback := f[v1.FallbackKey]
 	if !hasFallback {
-		return configsync.DigestFiles(f)
+		return exportmeta.Digest(f)
 	}
 	reduced := maps.Clone(f)
 	reduced[v1.FallbackKey] = sourcesAndDocument(fallback)
-	return configsync.DigestFiles(reduced)
+	return exportmeta.Digest(reduced)
 }
 
 // check returns why a ConfigMap or Secret can't hold the files, or the zero value.

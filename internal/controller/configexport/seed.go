@@ -20,6 +20,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/verdict"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/exportmeta"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -39,14 +40,6 @@ const (
 	createdAnnotation     = "conclave.dev/created-from"
 	overwrittenAnnotation = "conclave.dev/overwritten-from"
 )
-
-// changedAnnotation says when the operator last changed the content of a template's copy. The status forgets a pending
-// restart when the template changes, but pods with the earlier content may still run when that template returns.
-const changedAnnotation = "conclave.dev/changed"
-
-// seedAnnotation holds the digest of a template's copy while that copy has the content of its last deploy. It lets a
-// re-created export distinguish that content from a candidate, which may be equal.
-const seedAnnotation = "conclave.dev/seed"
 
 // seedsOnlyOnce reports whether the export has one copy for all pod templates, so that no later deploy seeds it.
 func (o *observed) seedsOnlyOnce() bool { return !o.hasCopyPerTemplate() && !o.needsSwitch() }
@@ -83,22 +76,22 @@ func (o *observed) hasOwnSeed() bool {
 
 // hasUnchangedTemplateSeed reports whether the existing copy still has the content that came with its template.
 func (o *observed) hasUnchangedTemplateSeed() bool {
-	return o.object.GetAnnotations()[seedAnnotation] == o.digestOf(o.object)
+	return o.object.GetAnnotations()[exportmeta.SeedAnnotation] == o.digestOf(o.object)
 }
 
 // annotateTemplateCopy updates the annotations of a template's copy that is about to get the given content.
 func (o *observed) annotateTemplateCopy(object client.Object, f files, digest string) {
 	annotations := labels.Merge(object.GetAnnotations(), nil)
 	if o.objectDiffers(f) {
-		annotations[changedAnnotation] = sortableTime(o.now)
+		annotations[exportmeta.ChangedAnnotation] = sortableTime(o.now)
 	}
 	status := &o.export.Status
 	restoresSeed := copystate.HasFirstContent(status) && status.Digest == digest
 	if restoresSeed {
-		annotations[seedAnnotation] = digest
+		annotations[exportmeta.SeedAnnotation] = digest
 	}
-	if annotations[seedAnnotation] != digest {
-		delete(annotations, seedAnnotation)
+	if annotations[exportmeta.SeedAnnotation] != digest {
+		delete(annotations, exportmeta.SeedAnnotation)
 	}
 	object.SetAnnotations(annotations)
 }
@@ -295,7 +288,7 @@ func (r *reconciler) writeSeed(ctx context.Context, o *observed) error {
 		record[createdAnnotation] = o.seedID(desired)
 	}
 	if o.hasCopyPerTemplate() {
-		record[seedAnnotation] = digest
+		record[exportmeta.SeedAnnotation] = digest
 	}
 	desired.SetAnnotations(labels.Merge(desired.GetAnnotations(), record))
 	err := r.createOrPatch(ctx, o.object, desired)
@@ -431,7 +424,7 @@ func (o *observed) mayPredateSeed(name v1.Workload) bool {
 
 // predatesContent reports whether a pod has used the copy since before the copy got its content.
 func (o *observed) predatesContent(pod *corev1.Pod) bool {
-	changed, err := time.Parse(time.RFC3339, o.object.GetAnnotations()[changedAnnotation])
+	changed, err := time.Parse(time.RFC3339, o.object.GetAnnotations()[exportmeta.ChangedAnnotation])
 	if err != nil {
 		return podread.BeforeCreation(pod, o.export, o.object.GetCreationTimestamp().Time)
 	}

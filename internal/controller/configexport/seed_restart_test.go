@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/conclave-dev/conclave/internal/exportmeta"
 	"github.com/conclave-dev/conclave/test/harness/kubesim"
 )
 
@@ -118,7 +119,7 @@ func TestReturningTemplateRestartsPodWithEarlierInitContainer(t *testing.T) {
 			f := newTemplateFixture(t)
 			f.advance(5 * time.Minute)
 			changed := f.now.Add(-2 * time.Minute)
-			f.objects["ConfigMap/web-a"].GetAnnotations()[changedAnnotation] = sortableTime(changed)
+			f.objects["ConfigMap/web-a"].GetAnnotations()[exportmeta.ChangedAnnotation] = sortableTime(changed)
 			for _, pod := range all[*corev1.Pod](f.cluster) {
 				addFinishedInitContainer(pod, c.mount, changed.Add(c.afterChange))
 				pod.Status.ContainerStatuses[0].State.Running.StartedAt = metav1.NewTime(f.now)

@@ -1,9 +1,7 @@
 package configsync
 
 import (
-	"crypto/sha256"
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 
@@ -11,15 +9,6 @@ import (
 )
 
 // This file has what several controllers must know about a ConfigExport's copy.
-
-// DigestFiles returns a SHA-256 hash of names and values. That is status.digest of an export that writes a ConfigMap.
-func DigestFiles(files map[string]string) string {
-	hash := sha256.New()
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		fmt.Fprintf(hash, "%q %d %s", name, len(files[name]), files[name])
-	}
-	return fmt.Sprintf("%x", hash.Sum(nil))
-}
 
 var templateHashPattern = regexp.MustCompile(`^[0-9a-f]{1,10}$`)
 

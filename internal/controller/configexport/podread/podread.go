@@ -9,11 +9,8 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
+	"github.com/conclave-dev/conclave/internal/exportmeta"
 )
-
-// WriteMargin is how long after a reconcile's start a container may still start on the content that the reconcile
-// replaces. It allows for the reconcile itself, and for a container that has read the object and is starting.
-const WriteMargin = 3 * time.Second
 
 // BeforeWrite reports whether a pod may have read the object before it got the content with the given digest, in a
 // reconcile that began at written.
@@ -23,7 +20,7 @@ func BeforeWrite(pod *corev1.Pod, export *v1.ConfigExport, digest string, writte
 	if stamp.IsFor(export, pod.Annotations, digest) && !pod.CreationTimestamp.Time.Before(written) {
 		return false
 	}
-	return trial.Uses(&pod.Spec, export) && startedBefore(pod, export, written.Add(WriteMargin))
+	return trial.Uses(&pod.Spec, export) && startedBefore(pod, export, written.Add(exportmeta.WriteMargin))
 }
 
 // BeforeCreation reports whether a pod has used the object since before it was created: the pod has read a deleted

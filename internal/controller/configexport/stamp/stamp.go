@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/exportmeta"
 )
 
 // A ConfigExport restarts a workload by setting an annotation on its pod template. The value has the form
@@ -23,12 +24,12 @@ func Key(export *v1.ConfigExport) string {
 // includes the count of changes. The UID makes the values of a re-created export differ from earlier ones.
 // So does spec.templateHash for each template's copy, whose count starts again.
 func Value(export *v1.ConfigExport, status *v1.ConfigExportStatus) string {
-	value := fmt.Sprintf("%d%s%.8s", status.Changes, contentPart(status.Digest), export.UID)
-	if export.Spec.TemplateHash == "" {
-		return value
-	}
-	// The count also starts again when a template returns, and the workload may still have a value from its last use.
-	return fmt.Sprintf("%s%s.%d", value, export.Spec.TemplateHash, status.Revision)
+	return exportmeta.Stamp{
+		Changes: status.Changes, Digest: status.Digest, UID: string(export.UID),
+		TemplateHash: export.Spec.TemplateHash,
+		// The count also starts again when a template returns, and the workload may still have a value from its last use.
+		Revision: status.Revision,
+	}.String()
 }
 
 // Exists reports whether the export has restarted the pods of a template.

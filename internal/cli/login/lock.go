@@ -3,8 +3,9 @@ package login
 import (
 	"context"
 	"fmt"
-	"os"
 	"time"
+
+	"github.com/gofrs/flock"
 )
 
 const (
@@ -15,24 +16,15 @@ const (
 
 // lock takes an exclusive lock on a file. The system releases it if the process dies.
 func lock(ctx context.Context, path string) (unlock func(), _ error) {
-	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
-	for err == nil {
-		var locked bool
-		locked, err = tryLock(file)
-		if locked {
-			return func() { _ = file.Close() }, nil
-		}
-		select {
-		case <-time.After(lockRetryInterval):
-		case <-ctx.Done():
-			err = fmt.Errorf("another conclave command holds it; let that end, and try again: %w", ctx.Err())
-		}
+	file := flock.New(path)
+	_, err := file.TryLockContext(ctx, lockRetryInterval)
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("another conclave command holds it; let that end, and try again: %w", err)
 	}
-	_ = file.Close()
-	return nil, fmt.Errorf("lock %s: %w", path, err)
+	if err != nil {
+		return nil, fmt.Errorf("lock %s: %w", path, err)
+	}
+	return func() { _ = file.Unlock() }, nil
 }

@@ -155,7 +155,7 @@ func TestLockHasOneHolder(t *testing.T) {
 		t.Errorf("a second holder: %v", err)
 	}
 	unlock()
-	unlock, err = lock(ended, path)
+	unlock, err = lock(t.Context(), path)
 	check(t, err)
 	unlock()
 }

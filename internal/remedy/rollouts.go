@@ -4,10 +4,6 @@ package remedy
 // of a ConfigChannel's spec.after. Released nodes write the same text, so it must not change.
 const CompletedWithoutReplicas = "untried: no workload that it changes has replicas"
 
-// WasWithdrawn follows the release's name in a ConfigChannel's Ready message. A ConfigSet's status quotes that
-// message, and "conclave wait" recognizes it there.
-const WasWithdrawn = " was withdrawn"
-
 // SkippedImporters precedes an importer's name in the reason of a rollout that completed without that importer. The
 // operator recognizes it, and warns the source's pipeline.
 const SkippedImporters = "without a verdict from some importers, such as "

@@ -15,17 +15,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/cli/kubectl"
 	"github.com/conclave-dev/conclave/internal/cli/rollouts"
-	"github.com/conclave-dev/conclave/internal/remedy"
 )
 
 // This file is the wait command. It polls a ConfigSet, the Kubernetes resource that declares keys, until the
 // operator reports the result of their rollout.
-
-// The interval between two reads of the ConfigSet doubles from pollIntervalMin up to pollIntervalMax.
-const (
-	pollIntervalMin = 50 * time.Millisecond
-	pollIntervalMax = 2 * time.Second
-)
 
 // unusedGrace is how long the exported copy of a ConfigMap, such as web-live for web, may stay unused before the
 // wait fails. Pods get the rolled-out keys only through that copy, but a deploy tool may update the workloads
@@ -117,8 +110,9 @@ type waiter struct {
 
 // wait polls the ConfigSet and prints the progress, until the rollout has a result or ctx ends.
 func (w *waiter) wait(ctx context.Context, env *command.Env) error {
-	var lastPrinted, lastMessage string
-	for interval := pollIntervalMin; bounded.Sleep(ctx, interval); interval = min(2*interval, pollIntervalMax) {
+	var lastPrinted string
+	backoff := bounded.Backoff{Min: 50 * time.Millisecond, Max: 2 * time.Second}
+	for backoff.Wait(ctx) {
 		status, err := w.poll(ctx)
 		if errors.Is(err, kubectl.ErrForbidden) || errors.Is(err, kubectl.ErrNotFound) || errors.Is(err, errNoChannel) {
 			return err
@@ -140,26 +134,12 @@ func (w *waiter) wait(ctx context.Context, env *command.Env) error {
 		if ctx.Err() != nil {
 			break
 		}
-		lastMessage = status.Message
-		if line := progressLine(status.Message); line != lastPrinted {
-			lastPrinted = line
-			fmt.Fprintln(env.Stderr, line)
+		if status.Message != lastPrinted {
+			lastPrinted = status.Message
+			fmt.Fprintln(env.Stderr, status.Message)
 		}
 	}
-	// Print the details that progressLine left out, because no final result will show them.
-	if lastMessage != lastPrinted {
-		fmt.Fprintln(env.Stderr, lastMessage)
-	}
 	return errors.New("stopped waiting before a verdict, but the rollout continues; to follow it, run this command again")
-}
-
-// progressLine returns the line to print for a status message. It omits the details of a withdrawal, which every
-// status repeats and which the final result shows.
-func progressLine(message string) string {
-	if strings.Contains(message, remedy.WasWithdrawn) {
-		return "A rollout failed. The verdict waits for the next one."
-	}
-	return message
 }
 
 // poll returns the status of the awaited keys. A status without a reason only describes progress.

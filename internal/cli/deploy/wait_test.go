@@ -2,13 +2,8 @@ package deploy
 
 import (
 	"encoding/json"
-	"strings"
 	"testing"
 	"time"
-
-	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
-	"github.com/conclave-dev/conclave/pkg/client"
 )
 
 func setWithStatus(t *testing.T, status string) *configSet {
@@ -51,44 +46,6 @@ func TestWaitStalled(t *testing.T) {
 		set := setWithStatus(t, status+`, "conditions": [{"type": "Stalled", "status": "True"}]`)
 		if got := set.isStalledOn(declaredKeys{generation: 2, digest: "new"}); got != want {
 			t.Errorf("isStalledOn with %s: got %t, want %t", status, got, want)
-		}
-	}
-}
-
-// channelMessage returns the Ready message that the operator gives a ConfigChannel for a rollout of its keys.
-func channelMessage(rollout client.Rollout) string {
-	started := time.Unix(1e9, 0)
-	rollout.ID = 20
-	rollout.Started = started
-	rollout.Release = "r"
-	rollout.ReleaseRevision = 19
-	rollout.By = "configchannel:pay/live"
-	return decision.Decide(&decision.Observed{
-		Resource:           &v1.ConfigChannel{},
-		Status:             v1.ConfigChannelStatus{ClusterID: "1", CaughtUpClusterID: "1"},
-		Channel:            &client.Channel{Stable: "old", Rollout: &rollout},
-		Keys:               decision.Keys{Revision: 50, Newest: 19, Count: 1, Digest: "r", Changed: started},
-		MatchesLastRollout: true,
-		ClusterID:          "1",
-		Level:              client.RetryLevel,
-		Now:                started.Add(time.Hour),
-	}).Ready.Message
-}
-
-func TestWaitProgressOmitsWithdrawal(t *testing.T) {
-	running := channelMessage(client.Rollout{State: client.RolloutRunning, Step: 1})
-	if got := progressLine(running); got != running || !strings.Contains(got, "step 1") {
-		t.Errorf("progressLine(%q) = %q, want the message about step 1 unchanged", running, got)
-	}
-	const want = "A rollout failed. The verdict waits for the next one."
-	for _, rollout := range []client.Rollout{
-		{State: client.RolloutWithdrawn, Reason: "exit code 3"},
-		{State: client.RolloutWithdrawn, EndedBy: "ann"},
-		{State: client.RolloutRunning, Retry: "1 of 3"},
-	} {
-		message := channelMessage(rollout)
-		if got := progressLine(message); got != want {
-			t.Errorf("progressLine(%q) = %q, want %q", message, got, want)
 		}
 	}
 }

@@ -64,6 +64,7 @@ func (r *reply) send(w http.ResponseWriter) {
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("Content-Security-Policy", "sandbox")
+	header.Set("Cross-Origin-Resource-Policy", "same-origin")
 	if r.index != 0 {
 		header.Set("X-Consul-Index", strconv.FormatUint(r.index, 10))
 		header.Set("X-Consul-KnownLeader", strconv.FormatBool(r.meta.LeaderKnown))

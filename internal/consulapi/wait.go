@@ -18,7 +18,7 @@ const (
 	waitingMax = 4096
 	// retryDelay is the delay after a failed wait.
 	retryDelay = 250 * time.Millisecond
-	// watchMax is how long a watch lasts before the prefix is read again.
+	// watchMax is how long a request with ?stale waits at a member that may be cut off, before it reads again.
 	watchMax = 30 * time.Second
 	// failedPollsMax is the number of failed polls after which a request with ?stale assumes a lost quorum.
 	failedPollsMax = 2
@@ -122,12 +122,8 @@ func (a *Adapter) awaitChange(ctx context.Context, q *request, found *snapshot, 
 	})
 }
 
-// awaitPrefix returns nil when a key under the prefix has changed after since. A member of 0.5.0 or older that
-// is cut off from the leader keeps its watches open, although it sees no changes. So awaitPrefix returns
-// errWatchEnded after watchMax, and the caller's next read moves to another member.
+// awaitPrefix returns nil when a key under the prefix has changed after since.
 func (a *Adapter) awaitPrefix(ctx context.Context, q *request, since uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, watchMax)
-	defer cancel()
 	// From 0 would mean "from now". The store was empty at revision 0, so any key is a change.
 	options := client.WatchOptions{
 		Prefix:  q.key,

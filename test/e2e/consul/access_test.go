@@ -88,6 +88,7 @@ func TestWebPagesAreRefused(t *testing.T) {
 	a.expect("PUT pay/page", "<script>", "200 true", "Host: Consul.shop.svc.:8501")
 	header := a.expect("GET pay/page?raw", "", "200 <script>").header
 	if header.Get("Content-Type") != "text/plain" || header.Get("X-Content-Type-Options") != "nosniff" ||
+		header.Get("Cross-Origin-Resource-Policy") != "same-origin" ||
 		header.Get("Content-Security-Policy") != "sandbox" {
 		t.Errorf("a browser could run a raw value: %v", header)
 	}

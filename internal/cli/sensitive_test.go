@@ -8,14 +8,12 @@ import (
 func TestAccessSensitiveAddsListsAndRemoves(t *testing.T) {
 	g := newAPIFixture(t)
 	g.want("put pay secrets/db --value hunter2", "", 0, "")
-	g.want("access sensitive add pay secrets/", "", 1, "level 5")
-	g.want("settings set --feature-level 5", "", 0, "")
 	g.want("access sensitive add pay secrets/*", "", exitUsage, "no wildcards")
-	g.want("access sensitive add pay secrets/", "", 0, "pay is in mode open, but requests that overlap")
+	g.want("access sensitive add pay secrets/", "", 0, "")
 	g.want("access sensitive add pay secrets/", "", 0, "")
 	g.want("list pay", "", exitDenied, `prefix "secrets/" is sensitive`)
 	g.want("access set pay -", `{"rules": [{"who": ["anonymous"], "may": ["read"], "keys": ["db/"]}]}`, 0, "")
-	g.want("access sensitive add pay db/password", "", 0, "everyone can still read")
+	g.want("access sensitive add pay db/password", "", 0, "")
 	if got := g.want("access sensitive list pay", "", 0, "").out; got != "secrets/\ndb/password\n" {
 		t.Errorf("the list is %q", got)
 	}
@@ -29,7 +27,6 @@ func TestAccessSensitiveAddsListsAndRemoves(t *testing.T) {
 
 func TestARunningWatchHidesAPrefixThatBecomesSensitive(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("settings set --feature-level 5", "", 0, "")
 	g.want("put pay key --value public", "", 0, "")
 	next, _ := g.start("watch pay --initial --admin -o json")
 	if line := next() + next(); !strings.Contains(line, "public") {
@@ -44,10 +41,26 @@ func TestARunningWatchHidesAPrefixThatBecomesSensitive(t *testing.T) {
 
 func TestImportRefusesAListingWithHiddenValues(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("settings set --feature-level 5", "", 0, "")
 	g.want("put pay secrets/db --value hunter2", "", 0, "")
 	g.want("access sensitive add pay secrets/", "", 0, "")
 	listing := g.want("list pay -o json --admin", "", 0, `"hidden":true`).out
 	g.want("import pay - --admin", listing, exitUsage, "conclave export")
 	g.want("get pay secrets/db --admin", "", 0, "hunter2")
+}
+
+func TestExportPutsSensitiveValuesIntoManifestsOnlyWithReveal(t *testing.T) {
+	g := newAPIFixture(t)
+	g.want("put pay db/host --value db1", "", 0, "")
+	g.want("put pay db/password --value hunter2", "", 0, "")
+	g.want("put pay web/port --value 8080", "", 0, "")
+	g.want("access sensitive add pay db/password", "", 0, "")
+	for _, format := range []string{"configmap", "configmap -o json", "configset --raftcluster cfg"} {
+		export := "export pay --admin --name db --format " + format
+		if got := g.want(export+" --prefix db/", "", exitFailure, `key "db/password" is sensitive`); got.out != "" {
+			t.Errorf("%s printed %q, want no manifest", export, got.out)
+		}
+		g.want(export+" --prefix db/ --reveal", "", 0, "hunter2")
+		g.want(export+" --prefix web/", "", 0, "8080")
+	}
+	g.want("export pay --admin", "", 0, "hunter2")
 }

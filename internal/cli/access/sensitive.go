@@ -20,9 +20,12 @@ func sensitiveCommand(env *command.Env) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "sensitive",
 		Short: "Manage the prefixes that hold secrets",
-		Long: `A request that overlaps a sensitive prefix needs a rule in every mode. Listings, diffs,
-history, watches and previews hide its values unless you pass --reveal. get, render and
-export return them.`,
+		Long: `A request that overlaps a sensitive prefix needs a rule in every mode. That includes
+listings, watches and renders of an enclosing prefix. A rule for anonymous counts only if its
+own key lies inside the sensitive prefix.
+
+Listings, diffs, history, watches, previews and exported manifests show the values only if you
+pass --reveal. get, render and the other formats of export return them.`,
 		Example: "  conclave access sensitive add pay secrets/",
 	}, &cobra.Command{
 		Use:     "add NAMESPACE PREFIX",
@@ -64,25 +67,11 @@ func runSensitiveAdd(ctx context.Context, env *command.Env, opts *sensitiveOptio
 			return nil
 		})
 		if err == nil {
-			explainSensitive(env, w, opts)
 			// With an empty document, this only checks the namespace's name.
 			warnOfUnknownNames(env, w, opts.namespace, &access.Document{})
 		}
 		return revision, err
 	})
-}
-
-// explainSensitive warns if anonymous callers can still read the new sensitive prefix, or if requests now need a
-// rule although the namespace's mode isn't enforced.
-func explainSensitive(env *command.Env, w command.Conn, opts *sensitiveOptions) {
-	need := access.Need{Right: access.Read, Namespace: opts.namespace, Name: opts.prefix, Prefix: true}
-	if anyone, err := w.CanI(w.Ctx, need, client.CanIOptions{As: access.Anonymous}); err == nil && anyone.Allowed {
-		env.Warnf("everyone can still read %q, because %s names anonymous; narrow that rule with: %s access edit",
-			opts.prefix, anyone.Rule, env.ProgramName())
-	} else if me, err := w.WhoAmI(w.Ctx, opts.namespace); err == nil && me.Mode != access.Enforced {
-		env.Warnf("%s is in mode %s, but requests that overlap %q now need a rule, as do listings, watches and renders of the whole namespace; "+
-			"add rules with: %s access edit %s", opts.namespace, me.Mode, opts.prefix, env.ProgramName(), opts.namespace)
-	}
 }
 
 func runSensitiveRemove(ctx context.Context, env *command.Env, opts *sensitiveOptions) error {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 
@@ -34,6 +35,8 @@ from each key up to its last slash; import --prefix adds it back. Media types ar
 in each line, in the file .conclave-types.json, or in the manifest. ConfigMap keys
 cannot contain slashes; --output json prints a manifest as JSON.
 
+A ConfigMap or ConfigSet gets the values under a sensitive prefix only with --reveal.
+
 --timeout limits the wait for each key, not the whole export.`,
 		Example: `  conclave export pay > pay.jsonl
   conclave export pay --prefix db/ --format directory --to ./db
@@ -47,6 +50,7 @@ cannot contain slashes; --output json prints a manifest as JSON.
 	flags.StringVar(&opts.manifest.Name, "name", "", "resource name for --format configmap or configset")
 	flags.StringVar(&opts.manifest.Cluster, "raftcluster", "",
 		"[NAMESPACE/]NAME of the RaftCluster for --format configset")
+	flags.BoolVar(&env.Reveal, "reveal", false, "put the values under sensitive prefixes into a ConfigMap or ConfigSet")
 	exportFormats.addFlag(cmd, &opts.format)
 	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
 	command.RevisionFlag(env, cmd, &opts.ReadOptions)
@@ -74,26 +78,25 @@ func runExport(ctx context.Context, env *command.Env, opts *exportOptions) error
 	defer c.Close()
 	opts.Values = true
 	progress := command.NewProgress(env, 0)
-	count, sensitive := 0, 0
+	count := 0
+	isManifest := format == exchange.ConfigMap || format == exchange.ConfigSet
 	err = env.EachEntry(ctx, c, opts.namespace, opts.ListOptions, func(e *client.Entry) error {
+		// A manifest is printed only when it is complete, so a refusal prints no part of it.
+		if isManifest && env.Hides(e.Key) {
+			return fmt.Errorf("key %q is sensitive, and a manifest would show its value; choose a --prefix without it and keep it in a Secret, "+
+				"which a ConfigSet reads through spec.secretData, or pass --reveal", e.Key)
+		}
 		// Remove the prefix up to its last slash: with --prefix db/u, the key db/url becomes url.
 		key := e.Key[strings.LastIndexByte(opts.Prefix, '/')+1:]
 		if err := to.Add(exchange.Item{Key: key, Value: e.Value, Type: e.Type, Revision: e.Revision}); err != nil {
 			return err
 		}
 		count++
-		if env.Sensitive.Covers(opts.namespace, e.Key) {
-			sensitive++
-		}
 		progress.Reached(count)
 		return nil
 	})
 	if err != nil {
 		return err
-	}
-	if sensitive > 0 && (format == exchange.ConfigMap || format == exchange.ConfigSet) {
-		env.Warnf("the manifest holds the values of sensitive keys (%d); before you commit or apply it, move them to a Secret, "+
-			"which a ConfigSet reads through spec.secretData", sensitive)
 	}
 	env.WarnPrefix(ctx, c, opts.namespace, opts.Prefix, opts.ReadOptions)
 	return errors.Join(closeExport(env, to), buffer.Flush())

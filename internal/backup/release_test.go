@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 func TestABackupKeepsReleasesWithoutKeysOrHistory(t *testing.T) {
 	state := config.NewState()
 	for i, command := range []interface{ Encode() ([]byte, error) }{
-		&config.FirstLevel{Level: config.ReleaseLevel}, &config.Put{Namespace: "pay", Key: "k", Value: []byte("released")},
+		&config.FirstLevel{Level: feature.ReleaseLevel}, &config.Put{Namespace: "pay", Key: "k", Value: []byte("released")},
 		&config.MakeRelease{Namespace: "pay", Name: "v1"}, &config.Delete{Namespace: "pay", Key: "k"},
 		&config.Recover{TimeMicros: 1},
 	} {
@@ -18,7 +19,7 @@ func TestABackupKeepsReleasesWithoutKeysOrHistory(t *testing.T) {
 	}
 	var file bytes.Buffer
 	snapshot := state.Snapshot()
-	must(0, Write(&file, Header{Revision: snapshot.View().Revision, FeatureLevel: config.ReleaseLevel}, snapshot))
+	must(0, Write(&file, Header{Revision: snapshot.View().Revision, FeatureLevel: feature.ReleaseLevel}, snapshot))
 	restored := must(must(NewReader(&file)).Load(config.FeatureLevel))
 	must(0, restored.Reopen(1))
 	view := must(restored.View().AtRelease("pay", "v1"))
@@ -39,7 +40,7 @@ func TestABackupKeepsARunningRollout(t *testing.T) {
 		Step: 2, First: "pod-1", Cut: 77, Expected: 3,
 	}}
 	for i, command := range []interface{ Encode() ([]byte, error) }{
-		&config.FirstLevel{Level: config.ChannelLevel}, &config.Put{Namespace: "pay", Key: "k"},
+		&config.FirstLevel{Level: feature.ChannelLevel}, &config.Put{Namespace: "pay", Key: "k"},
 		&config.MakeRelease{Namespace: "pay", Name: "v1"},
 		&config.SetChannel{Namespace: "pay", Name: "live", Channel: channel},
 	} {
@@ -47,7 +48,7 @@ func TestABackupKeepsARunningRollout(t *testing.T) {
 	}
 	var file bytes.Buffer
 	snapshot := state.Snapshot()
-	must(0, Write(&file, Header{Revision: snapshot.View().Revision, FeatureLevel: config.ChannelLevel}, snapshot))
+	must(0, Write(&file, Header{Revision: snapshot.View().Revision, FeatureLevel: feature.ChannelLevel}, snapshot))
 	restored := must(must(NewReader(&file)).Load(config.FeatureLevel))
 	must(0, restored.Reopen(1))
 	want := channel.Rollout

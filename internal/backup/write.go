@@ -25,7 +25,7 @@ const (
 type Header struct {
 	ClusterID string `json:"clusterID"`
 	// Members lists the members' IDs, which are random. They tell apart clusters that have the same
-	// ClusterID. The list is empty up to 0.5.0, and under the operator, whose cluster IDs are unique.
+	// ClusterID. The list is empty in the oldest backups, and under the operator, whose cluster IDs are unique.
 	Members []string `json:"members,omitempty"`
 	// Time is the node's clock at the start of the backup.
 	Time time.Time `json:"time"`

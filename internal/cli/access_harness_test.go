@@ -41,7 +41,7 @@ func newAPIFixtureWithReaders(t *testing.T, readers gate.Readers) *apiFixture {
 	g.save("admin", fixtureAdminToken)
 	file, err := os.Create("audit")
 	g.check(err)
-	alone, log := newSoloCluster(), audit.New(file, "node-0")
+	alone, log := newSoloCluster(t), audit.New(file, "node-0")
 	store, err := config.NewStore(alone.State, alone, config.StoreOptions{})
 	g.check(err)
 	handler, err := httpapi.New(httpapi.Options{
@@ -59,7 +59,6 @@ func newAPIFixtureWithReaders(t *testing.T, readers gate.Readers) *apiFixture {
 		"CONCLAVE_OPS":              g.server.URL,
 		"CONCLAVE_ADMIN_TOKEN_FILE": "admin",
 	}
-	g.want("settings set --feature-level 3", "", 0, "")
 	g.save("app", g.want("access token create app", "", 0, "").out)
 	return g
 }

@@ -45,7 +45,7 @@ func TestCommandsNeedOnlyTheRightsOnTheirPrefix(t *testing.T) {
 	g.save("editor", "#!/bin/sh\necho 3 > \"$1\"\n")
 	g.env["EDITOR"] = "./editor"
 	for _, step := range [][3]string{
-		{"put pay db/a - --type application/json", "{}", "5"},
+		{"put pay db/a - --type application/json", "{}", "4"},
 		{"patch pay db/a - --if-match '*'", `{"x":1}`},
 		{"get pay db/a", "", `"x"`},
 		{"edit pay db/b"},
@@ -53,12 +53,12 @@ func TestCommandsNeedOnlyTheRightsOnTheirPrefix(t *testing.T) {
 		{"list pay --prefix db/", "", "db/b"},
 		{"history pay db/a", "", "BYTES   REASON"},
 		{"history pay db/a --authors", "", "token:app"},
-		{"watch pay --prefix db/ --from 5 --count 1", "", "6 put db/a"},
-		{"watch pay --prefix db/ --from 5 --count 1 --authors", "", "6 put token:app db/a"},
-		{"diff pay --prefix db/ --from 5"},
+		{"watch pay --prefix db/ --from 4 --count 1", "", "5 put db/a"},
+		{"watch pay --prefix db/ --from 4 --count 1 --authors", "", "5 put token:app db/a"},
+		{"diff pay --prefix db/ --from 4"},
 		{"render pay --prefix db/"},
 		{"export pay --prefix db/"},
-		{"rollback pay --prefix db/ --to 5", "y\n"},
+		{"rollback pay --prefix db/ --to 4", "y\n"},
 		{"import pay - --prefix db/ --format nested --prune", "c: 1\nd: 2"},
 		{"import pay - --prefix db/ --format nested --atomic", "c: 2"},
 		{"txn pay -", `{"then":[{"op":"get","key":"db/c"}]}`},

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// archiveFixture returns a store at level 9 in which only the archive has the writes of pay's db/pool and
+// archiveFixture returns a store in which only the archive has the writes of pay's db/pool and
 // secrets/db. revisions holds the revision of each written value.
 func archiveFixture(t *testing.T) (g *apiFixture, revisions map[string]string) {
 	g = newAPIFixture(t)
-	g.want("settings set --feature-level 9 --history-size 1MiB", "", 0, "")
+	g.want("settings set --history-size 1MiB", "", 0, "")
 	revisions = map[string]string{}
 	for _, write := range []string{"db/pool 8", "secrets/db hunter2", "db/pool 1", "secrets/db rotated"} {
 		key, value, _ := strings.Cut(write, " ")
@@ -106,9 +106,7 @@ func TestUsageShowsReleasesAndArchive(t *testing.T) {
 
 func TestSettingsSetHistoryVersions(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("settings set --history-versions 3", "", 1, "settings set --feature-level 9")
-	g.want("settings set --history-age 720h", "", 0, "")
-	g.want("settings set --feature-level 9", "", 0, "history-versions is 0")
+	g.want("settings set --history-age 1h", "", 0, "history-versions is 0")
 	g.want("settings set --history-versions 11", "", exitUsage, "expected 0 to 10")
 	g.want("settings set pay --history-versions 1", "", exitUsage, "a namespace has only --quota")
 	for _, step := range []struct{ line, says, versions string }{

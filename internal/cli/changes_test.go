@@ -2,8 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +18,6 @@ func TestEveryCommandTakesTheSameTimes(t *testing.T) {
 	for _, value := range []string{"one", "two", "three"} {
 		wantRun(t, url, "", "put pay a --value "+value, exitOK)
 	}
-	wantRun(t, url, "", "settings set --feature-level 5", exitOK)
 	now := time.Date(2025, 6, 15, 18, 6, 42, 0, time.FixedZone("", 2*3600))
 	at := func(args ...string) (status int, output string) {
 		var out bytes.Buffer
@@ -86,18 +83,4 @@ func TestEveryWriterExistsAndTakesAReason(t *testing.T) {
 		}
 	}
 	visit(root)
-}
-
-func TestAReasonIsNotSentToANodeThatWouldDropIt(t *testing.T) {
-	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodGet {
-			t.Errorf("%s %s was sent", r.Method, r.URL)
-		}
-		w.Header().Set("Content-Type", "application/problem+json")
-		w.Header().Set("Conclave-Revision", "1")
-		w.WriteHeader(http.StatusNotFound)
-		_, _ = w.Write([]byte(`{"status":404,"code":"no_such_endpoint","outcome":"rejected"}`))
-	}))
-	defer old.Close()
-	wantRun(t, old.URL, "", "put pay a --value 1 --reason why", exitFailure, "too old to record --reason")
 }

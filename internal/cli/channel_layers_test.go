@@ -8,7 +8,6 @@ import (
 // newLayeredStore has the channels staging and prod, which share app/base/.
 func newLayeredStore(t *testing.T) *apiFixture {
 	g := newAPIFixture(t)
-	g.want("settings set --feature-level 8", "", 0, "")
 	g.want("put pay app/base/pool --value 8", "", 0, "")
 	for _, name := range []string{"staging", "prod"} {
 		g.want("put pay app/"+name+"/host --value db."+name, "", 0, "")

@@ -4,7 +4,6 @@ import "testing"
 
 func TestDeniedChannelCommandSuggestsPrefix(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("settings set --feature-level 5", "", 0, "")
 	g.want("channel set pay live --prefix app/", "", 0, "")
 	g.want("access set pay -", `{"mode":"enforced","rules":[{"who":["token:app"],"may":["read","write"],"keys":["app/"]}]}`, 0, "")
 	for _, line := range []string{"rollout withdraw pay live", "channel list pay", "readers list pay"} {

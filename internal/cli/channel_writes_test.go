@@ -9,7 +9,7 @@ import (
 func newServing(t *testing.T) *apiFixture {
 	g := newAPIFixture(t)
 	for _, line := range []string{
-		"settings set --feature-level 6", "put pay app/v --value good",
+		"put pay app/v --value good",
 		"channel set pay live --prefix app/", "rollout start pay live",
 	} {
 		g.want(line, "", 0, "")

@@ -2,9 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,7 +27,6 @@ const (
 func newEnvironments(t *testing.T, files map[string]string, middle ...string) *apiFixture {
 	g := newAPIFixture(t)
 	g.env["CONCLAVE_CLIENT_TOKEN_FILE"] = "admin"
-	g.want("settings set --feature-level 8", "", 0, "")
 	g.saveConfig(files)
 	g.want("import shop config --prefix app/", "", 0, "")
 	for _, name := range []string{"staging", "prod"} {
@@ -69,18 +65,6 @@ func (g *apiFixture) wantGate(status int, says string) (output string) {
 		}
 	}
 	return output
-}
-
-// actAsOldNode makes the node refuse the parameter schemas-only, as 0.6.0 does.
-func (g *apiFixture) actAsOldNode() {
-	node, err := url.Parse(g.server.URL)
-	g.check(err)
-	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		r.SetURL(node)
-		r.Out.URL.RawQuery = strings.Replace(r.Out.URL.RawQuery, "schemas-only", "unknown", 1)
-	}})
-	g.t.Cleanup(proxy.Close)
-	g.env["CONCLAVE_ENDPOINT"] = proxy.URL
 }
 
 func TestGateNamesFileLineAndField(t *testing.T) {
@@ -275,29 +259,11 @@ func TestGateValidatesManyKeysOnTheNode(t *testing.T) {
 	}
 }
 
-func TestGateOnAnOldNode(t *testing.T) {
+func TestOverlayFindingKeepsItsText(t *testing.T) {
 	// Released nodes send this text, so it must never change.
 	if want := "with this overlay, "; schemacheck.OverlayFinding != want {
 		t.Errorf("OverlayFinding = %q, want %q", schemacheck.OverlayFinding, want)
 	}
-	g := newGate(t)
-	g.want("schema set shop app/base/ -", gateSchema, 0, "")
-	g.actAsOldNode()
-	g.wantGate(exitOK, "")
-	g.saveConfig(map[string]string{"prod/app.yaml": gateProd + "  poool: 4\n"})
-	g.wantGate(exitUsage, "config/prod/app.yaml, line 3")
-
-	// Without the permission to write the base, only the node's own merge of the overlay finds the violation.
-	g.grantApp(`{"who": ["token:app"], "may": ["read"], "keys": ["app/base/"]},
-		{"who": ["token:app"], "may": ["read", "write"], "keys": ["app/prod/"]}`, "secrets/")
-	const importProd = "import shop config/prod --prefix app/prod/ --strict" + asAppUser
-	g.want(importProd, "", exitUsage, "config/prod/app.yaml: "+schemacheck.OverlayFinding)
-	g.saveConfig(map[string]string{"prod/app.yaml": gateProd + "  pool: 4\n"})
-	g.want(importProd, "", 0, "1 changed")
-
-	g.grantApp(`{"who": ["token:app"], "may": ["read"], "keys": ["app/"]}`, "secrets/")
-	g.want("check"+gateFlags+asAppUser, "", exitUsage, "upgrade the nodes")
-	g.want("check shop config --prefix app/"+asAppUser, "", 0, "schemas not checked")
 }
 
 // newHiddenGate is newGate with a layer in both channels that token:app may not read, so that it can't see them.

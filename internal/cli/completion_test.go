@@ -15,7 +15,7 @@ func TestCanICompletesRightsAndKeys(t *testing.T) {
 func TestCompletionOfNamespacesAndReleases(t *testing.T) {
 	g := newAPIFixture(t)
 	for _, line := range []string{
-		"settings set --feature-level 4", "set pay k --value 1", "set shop k --value 1",
+		"set pay k --value 1", "set shop k --value 1",
 		"release create pay v1", "release create pay rc",
 	} {
 		g.want(line, "", 0, "")

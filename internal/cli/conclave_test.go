@@ -176,14 +176,14 @@ func TestListPrintsEveryEntry(t *testing.T) {
 	}
 }
 
-// withoutSurvey answers GET /v1/cluster as a node of 0.3.0 does.
+// withoutSurvey answers GET /v1/cluster as a node does whose poll of the members fails.
 func withoutSurvey(t *testing.T, body string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.RawQuery == "survey=1" || r.URL.RawQuery == "limits=1" {
-			refuse(http.StatusBadRequest, `"code":"unsupported"`)(w, r)
+		if r.URL.RawQuery == "survey=1" {
+			refuse(http.StatusInternalServerError, `"code":"internal"`)(w, r)
 			return
 		}
-		answer(t, "GET /v1/cluster", body)(w, r)
+		answer(t, "GET "+r.URL.String(), body)(w, r)
 	}
 }
 

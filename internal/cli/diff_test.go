@@ -54,7 +54,6 @@ func TestDiffContinuesAfterUnmergeableFile(t *testing.T) {
 		}
 	}
 	g.env["CONCLAVE_CLIENT_TOKEN_FILE"] = "admin"
-	g.want("settings set --feature-level 8", "", 0, "")
 	g.want("access sensitive add shop prod/c.toml", "", 0, "")
 	for _, line := range []string{diff, diff + " -o json"} {
 		if got := g.want(line, "", exitFailure, "hidden").out; strings.Contains(got, "password") {

@@ -13,7 +13,6 @@ import (
 func newShop(t *testing.T) *apiFixture {
 	g := newAPIFixture(t)
 	g.env["CONCLAVE_CLIENT_TOKEN_FILE"] = "admin"
-	g.want("settings set --feature-level 8", "", 0, "")
 	for layer, text := range map[string]string{
 		"base": "pool: 8 # per pod\nport: 80\n", "staging": "pool: 4\n", "prod": "proxy: edge\n",
 	} {

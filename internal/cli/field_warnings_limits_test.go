@@ -2,8 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -99,25 +97,13 @@ func TestDryRunsOfAGoClientGetNoFieldWarningsUnasked(t *testing.T) {
 	}
 }
 
-// newAndReleasedEndpoints returns the node's endpoint, and one that sends no field warnings, like 0.10.0.
-func (g *apiFixture) newAndReleasedEndpoints(t *testing.T) []string {
-	released := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.Header.Del("Prefer")
-		g.server.Config.Handler.ServeHTTP(w, r)
-	}))
-	t.Cleanup(released.Close)
-	return []string{g.server.URL, released.URL}
-}
-
-func TestPatchWarnsOnceOfABrokenMergeOnAnyNode(t *testing.T) {
+func TestPatchWarnsOnceOfABrokenMerge(t *testing.T) {
 	g := newEnvironments(t, fileTree{"base/ä.yaml": "pool: 1\n", "prod/ä.yaml": "pool: 2\n"})
 	g.want("schema set shop app/base/ -", `{"properties": {"pool": {"maximum": 5}}}`, exitOK, "")
-	for i, endpoint := range g.newAndReleasedEndpoints(t) {
-		line := "patch shop app/prod/ä.yaml - --if-match '*' --endpoint " + endpoint
-		got := g.want(line, fmt.Sprintf(`{"pool": %d}`, 10+i), exitOK, "").err
-		if strings.Count(got, "breaks its schema") != 1 {
-			t.Errorf("%s prints %q, want one warning of the schema", line, got)
-		}
+	line := "patch shop app/prod/ä.yaml - --if-match '*'"
+	got := g.want(line, `{"pool": 10}`, exitOK, "").err
+	if strings.Count(got, "breaks its schema") != 1 {
+		t.Errorf("%s prints %q, want one warning of the schema", line, got)
 	}
 }
 
@@ -126,16 +112,14 @@ const tlsNeedsCA = `{"dependentRequired": {"tls": ["ca"]}}`
 func TestImportJudgesAnOverlayByItsNewBase(t *testing.T) {
 	g := newEnvironments(t, fileTree{"base/app.yaml": "a: 1\n", "prod/app.yaml": "a: 2\n"})
 	g.want("schema set shop app/base/ -", tlsNeedsCA, exitOK, "")
-	for _, endpoint := range g.newAndReleasedEndpoints(t) {
-		line := "import shop config --prefix app/ --endpoint " + endpoint
-		for base, want := range map[string]int{"a: 1\nca: x\n": 0, "a: 3\n": 1} {
-			g.saveConfig(fileTree{"base/app.yaml": "a: 1\n", "prod/app.yaml": "a: 2\n"})
-			g.want(line, "", exitOK, "")
-			g.saveConfig(fileTree{"base/app.yaml": base, "prod/app.yaml": "a: 2\ntls: true\n"})
-			got := g.want(line, "", exitOK, "").err
-			if strings.Count(got, "warning:") != want || strings.Count(got, "breaks its schema") != want {
-				t.Errorf("with the base %q, %s prints %q, want %d warnings", base, line, got, want)
-			}
+	line := "import shop config --prefix app/"
+	for base, want := range map[string]int{"a: 1\nca: x\n": 0, "a: 3\n": 1} {
+		g.saveConfig(fileTree{"base/app.yaml": "a: 1\n", "prod/app.yaml": "a: 2\n"})
+		g.want(line, "", exitOK, "")
+		g.saveConfig(fileTree{"base/app.yaml": base, "prod/app.yaml": "a: 2\ntls: true\n"})
+		got := g.want(line, "", exitOK, "").err
+		if strings.Count(got, "warning:") != want || strings.Count(got, "breaks its schema") != want {
+			t.Errorf("with the base %q, %s prints %q, want %d warnings", base, line, got, want)
 		}
 	}
 }
@@ -145,11 +129,9 @@ func TestDryRunOfImportWarnsOnceOfABrokenMerge(t *testing.T) {
 	g.want("schema set shop app/base/ -", tlsNeedsCA, exitOK, "")
 	for _, base := range []string{"a: 1\n", "a: 3\n"} {
 		g.saveConfig(fileTree{"base/ä.yaml": base, "prod/ä.yaml": "a: 2\ntls: true\n"})
-		for _, endpoint := range g.newAndReleasedEndpoints(t) {
-			line := "import shop config --prefix app/ --dry-run --endpoint " + endpoint
-			if got := g.want(line, "", exitOK, "").err; strings.Count(got, "breaks its schema") != 1 {
-				t.Errorf("with the base %q, %s prints %q, want one warning of the schema", base, line, got)
-			}
+		line := "import shop config --prefix app/ --dry-run"
+		if got := g.want(line, "", exitOK, "").err; strings.Count(got, "breaks its schema") != 1 {
+			t.Errorf("with the base %q, %s prints %q, want one warning of the schema", base, line, got)
 		}
 	}
 }

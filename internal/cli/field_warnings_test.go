@@ -108,7 +108,6 @@ func TestEveryWayToWriteGivesTheSameFieldWarnings(t *testing.T) {
 	for _, change := range changes {
 		t.Run(change.Name, func(t *testing.T) {
 			g := newAPIFixture(t)
-			g.want("settings set --feature-level 8", "", exitOK, "")
 			for i, way := range writeWays {
 				if change.fits(way.shape) {
 					g.wantFieldWarnings(way, change, g.prepare(fmt.Sprint("way", i), change))

@@ -117,7 +117,6 @@ func TestSchemaCommandsTakeYAMLAndWarn(t *testing.T) {
 func TestLogAndPreviewShowALostType(t *testing.T) {
 	for key, value := range map[string]string{"flag": "false", "db.json": `{"a":2}`, "same.json": `{"a":1}`} {
 		g := newAPIFixture(t)
-		g.want("settings set --feature-level 8", "", exitOK, "")
 		g.want("put pay app/"+key+" - --type application/json", `{"a":1}`, exitOK, "")
 		g.want("channel set pay live --prefix app/", "", exitOK, "")
 		g.want("rollout start pay live --yes", "", exitOK, "")

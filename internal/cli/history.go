@@ -32,8 +32,8 @@ func historyCommand(env *command.Env) *cobra.Command {
 size and reason. Times come from the leader's clock. --output json or yaml
 includes the values and authors.
 
-From feature level 9, the list includes the key's last writes at any age; see
---history-versions in "conclave settings set --help". "conclave get --at" reads each listed version.`,
+The list includes the key's last writes at any age; see --history-versions in
+"conclave settings set --help". "conclave get --at" reads each listed version.`,
 		Example:           "  conclave history pay db/url --count 5",
 		ValidArgsFunction: env.CompleteKey,
 		RunE:              command.RunE(env, runHistory, &opts, &opts.namespace, &opts.key),

@@ -60,7 +60,7 @@ func wantRun(t *testing.T, url, in, command string, status int, says ...string) 
 	}
 }
 
-func TestBatchesUseTheLimitOfTheFeatureLevel(t *testing.T) {
+func TestImportUsesFewTransactions(t *testing.T) {
 	tier.Long(t)
 	url := startNode(t)
 	revisions := func(want uint64, in, command, says string) {
@@ -79,9 +79,7 @@ func TestBatchesUseTheLimitOfTheFeatureLevel(t *testing.T) {
 		}
 	}
 	revisions(0, numberedLines(20, "a"), "import pay - --dry-run", "20 would be created")
-	revisions(3, numberedLines(300, "a"), "import pay -", "300 created")
-	wantRun(t, url, numberedLines(300, "b"), "import pay - --atomic", exitUsage, "limit of 128 keys", "feature level 4")
-	wantRun(t, url, "", "settings set --feature-level 4", exitOK, "")
+	revisions(1, numberedLines(300, "a"), "import pay -", "300 created")
 	revisions(2, numberedLines(2000, "a"), "import pay - --strict", "1700 created, 0 changed, 300 the same")
 	revisions(1, numberedLines(1000, "a"), "import pay - --prune", "1000 the same, 1000 deleted")
 	revisions(1, numberedLines(1000, "b"), "import pay - --atomic", "1000 changed")
@@ -145,7 +143,7 @@ func TestRefusedImportWritesNothingAndNamesEachKey(t *testing.T) {
 		{100, "--dry-run", `"k/0001", "k/0070"`},
 		{100, "--atomic", `"k/0001", "k/0070"`},
 		{100, "--atomic --dry-run", `"k/0001", "k/0070"`},
-		{300, "", `"k/0001", "k/0070", "k/0290"`}, // three transactions at this feature level
+		{1100, "", `"k/0001", "k/0070", "k/0290"`}, // two transactions
 	} {
 		source := strings.ReplaceAll(numberedLines(c.keys, "1"), `"text"`, `"type":"application/json","text"`)
 		wantRun(t, url, source, "import pay - "+c.flags, exitFailure, "standard input:2", "schema_violation",

@@ -12,7 +12,6 @@ import (
 // newSource returns a store whose namespace platform has the channel kafka, which has layers and a stable release.
 func newSource(t *testing.T) *apiFixture {
 	g := newAPIFixtureWithReaders(t, solonode.NewReaderTable())
-	g.want("settings set --feature-level 8", "", 0, "")
 	g.want("put platform kafka/prod/kafka.yaml -", "brokers: a\n", 0, "")
 	g.want("channel set platform kafka --layer kafka/prod/", "", 0, "")
 	g.want("rollout start platform kafka --now", "", 0, "")

@@ -37,8 +37,7 @@ func TestDryRunWarnsOfQuota(t *testing.T) {
 		t.Errorf("an existing release: got %q, want no word of the quota", got)
 	}
 
-	// From level 9, a small change beside the large value fits.
-	g.want("settings set --feature-level 9", "", 0, "")
+	// A small change beside the large value fits.
 	g.want("settings set pay --quota 280KiB", "", 0, "")
 	g.want("rollout start pay prod --now", "", 0, "")
 	g.putYAML("base", "log: debug")

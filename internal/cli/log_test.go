@@ -18,22 +18,22 @@ func TestFollowDeliversABacklogInOrderAndNamesAGap(t *testing.T) {
 	for i := range 2*logPageSize + 5 {
 		g.want(fmt.Sprint("put pay n --value ", i), "", 0, "")
 	}
-	next, stop := g.start("log pay --follow --from 7 --state at -o json")
-	for revision := 8; revision < 8+2*logPageSize+5; revision++ {
+	next, stop := g.start("log pay --follow --from 5 --state at -o json")
+	for revision := 6; revision < 6+2*logPageSize+5; revision++ {
 		if line := next(); !strings.HasPrefix(line, fmt.Sprintf(`{"revision":%d,`, revision)) {
 			t.Fatalf("got %s, want revision %d", line, revision)
 		}
 	}
-	g.eventually("the position is saved", func() bool { return strings.HasPrefix(g.load("at"), "112 ") })
+	g.eventually("the position is saved", func() bool { return strings.HasPrefix(g.load("at"), "110 ") })
 	if status := stop(); status != 0 {
 		t.Errorf("exit status = %d, want 0", status)
 	}
 	g.want("put pay n --value lost", "", 0, "")
 	g.want("purge pay --yes --force --admin", "", 0, "")
 	g.want("schema set pay typed/ - --reason stricter", "{}", 0, "")
-	next, stop = g.start("log --follow --from 7 --state at -o json --kind schema,withdrawn")
+	next, stop = g.start("log --follow --from 5 --state at -o json --kind schema,withdrawn")
 	if gap, event := next(), next(); !strings.Contains(gap, `"gap"`) ||
-		!strings.Contains(gap, "after revision 112") || !strings.Contains(event, "stricter") {
+		!strings.Contains(gap, "after revision 110") || !strings.Contains(event, "stricter") {
 		t.Errorf("got %s and %s", gap, event)
 	}
 	stop()
@@ -58,15 +58,15 @@ func TestFollowRetriesItsOutputs(t *testing.T) {
 	}))
 	defer receiver.Close()
 	g.save("url", receiver.URL+"/hook\n")
-	g.want("put pay n --value plain --reason '$(touch hacked) @here'", "", 0, "8")
-	next, stop := g.start(`log --follow --from 7 --webhook-file url --exec 'test -e tried || { touch tried; exit 1; }; echo $CONCLAVE_EVENT_KINDS >>events; cat >>events'`)
+	g.want("put pay n --value plain --reason '$(touch hacked) @here'", "", 0, "6")
+	next, stop := g.start(`log --follow --from 5 --webhook-file url --exec 'test -e tried || { touch tried; exit 1; }; echo $CONCLAVE_EVENT_KINDS >>events; cat >>events'`)
 	next()
 	next()
-	if body := <-bodies; !strings.HasPrefix(body, `/hook{"text":"8 `) || !strings.Contains(body, "created n") ||
+	if body := <-bodies; !strings.HasPrefix(body, `/hook{"text":"6 `) || !strings.Contains(body, "created n") ||
 		strings.Contains(body, "plain") || strings.Contains(body, "@here") {
 		t.Errorf("the webhook got %s", body)
 	}
-	if stop(); !strings.HasPrefix(g.load("events"), "keys\n{\"revision\":8,") ||
+	if stop(); !strings.HasPrefix(g.load("events"), "keys\n{\"revision\":6,") ||
 		strings.Count(g.load("events"), "\n") != 2 {
 		t.Errorf("the command got %s", g.load("events"))
 	}

@@ -118,11 +118,12 @@ func trustedProvider(
 	offer, err := requestWithToken(ctx, env, "", func(ctx context.Context, c *client.Client) (*client.Login, error) {
 		return c.Login(ctx)
 	})
-	if errors.Is(err, client.CodeNoEndpoint) || (err == nil && offer.Issuer == "") {
+	if err != nil {
+		return config, err
+	}
+	if offer.Issuer == "" {
 		return config, errors.New("this cluster offers no sign-in; an admin can set spec.access.oidc in the RaftCluster, " +
 			"or oidc in the identity file; the node's log names any mistake in that file")
-	} else if err != nil {
-		return config, err
 	}
 	config.Issuer = offer.Issuer
 	config.ClientID = offer.ClientID

@@ -44,19 +44,3 @@ func TestASignInComesAfterFlagsAndVariablesAndBeforeTheAdminSecret(t *testing.T)
 	g.want("logout", "", 0, "not signed in")
 	g.want("whoami --cluster cfg", "", 0, "admin")
 }
-
-func TestPeopleInRulesNeedLevel5(t *testing.T) {
-	g := newAPIFixture(t)
-	documents := []string{
-		`{"rules": [{"who": ["person:alice"], "may": ["read"], "keys": [""]}]}`, `{"groups": {"ops": ["team:on call"]}}`,
-	}
-	for _, document := range documents {
-		g.want("access set -", document, exitFailure, "need level 5")
-		g.want("access set - --dry-run", document, exitFailure, "need level 5")
-	}
-	g.want("access revoke person:alice", "", exitFailure, "need level 5")
-	g.want("settings set --feature-level 5", "", 0, "")
-	for _, document := range documents {
-		g.want("access set -", document, 0, "")
-	}
-}

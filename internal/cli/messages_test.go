@@ -9,7 +9,6 @@ import (
 
 func TestSchemaAndReleaseErrorsStateEachFactOnce(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("settings set --feature-level 4", "", 0, "")
 	g.want("put pay k --value 1", "", 0, "")
 	g.want("release make pay v1", "", 0, "")
 	g.want("schema put pay db/ -", `{"required":["port"]}`, 0, "")

@@ -145,25 +145,25 @@ func TestFollowDetectsReplacedStoreWithSameID(t *testing.T) {
 		"a file with only its first line":    {"", "0 0", false},
 		"every member was wiped":             {"000000000000000b", "0 0", true},
 		"wiped, and the witness isn't there": {"000000000000000b", "1 1", true},
-		"volumes returned to a snapshot":     {"000000000000000a", "8 1", true},
+		"volumes returned to a snapshot":     {"000000000000000a", "6 1", true},
 		"every member was replaced in turn":  {"000000000000000b", "SAME", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := newServing(t)
-			g.want("put pay n --value 1", "", 0, "8")
-			_, stop := g.start("log pay --follow --from 8 --state at")
+			g.want("put pay n --value 1", "", 0, "6")
+			_, stop := g.start("log pay --follow --from 6 --state at")
 			g.eventually("the position is saved", func() bool { return g.load("at") != "" })
 			stop()
-			g.want("put pay n --value 2", "", 0, "9")
+			g.want("put pay n --value 2", "", 0, "7")
 			next, stop := g.start("log pay --follow --state at -o json")
 			next()
 			g.eventually("the position is saved", func() bool {
-				return strings.HasPrefix(g.load("at"), "9 c1\nmembers 000000000000000a\nwitness 9 ")
+				return strings.HasPrefix(g.load("at"), "7 c1\nmembers 000000000000000a\nwitness 7 ")
 			})
 			stop()
 			_, same, _ := strings.Cut(g.load("at"), "witness ")
-			g.save("at", fmt.Sprintf("9 c1\nmembers %s\nwitness %s", c.members, strings.ReplaceAll(c.witness, "SAME", same)))
-			g.want("put pay n --value 3", "", 0, "10")
+			g.save("at", fmt.Sprintf("7 c1\nmembers %s\nwitness %s", c.members, strings.ReplaceAll(c.witness, "SAME", same)))
+			g.want("put pay n --value 3", "", 0, "8")
 			next, _ = g.start("log pay --follow --state at -o json")
 			first := next()
 			if strings.Contains(first, "was replaced") != c.replaced {

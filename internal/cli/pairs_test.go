@@ -43,7 +43,6 @@ type layoutFixture struct {
 func newLayoutFixture(t *testing.T, l layout) *layoutFixture {
 	f := &layoutFixture{apiFixture: newAPIFixture(t), layout: l}
 	f.baseLayer, f.baseName, _ = strings.Cut(l.base, "/")
-	f.want("settings set --feature-level 9", "", 0, "")
 	f.write(l.base, "pool", 4, "retries", 3)
 	f.write(f.key("staging"), "pool", 32, "retries", 7)
 	f.write(f.key("prod"), "pool", 16)

@@ -71,7 +71,6 @@ func TestAnEmptiedFileIsNamedToWritersAndReaders(t *testing.T) {
 	g.want("put pay prod/a.yaml - --dry-run", "", 0, "would be empty")
 	g.want("import pay dir", "", 0, "is empty now")
 	g.want("txn pay -", `{"then":[{"op":"put","key":"prod/a.yaml","text":""}]}`, 0, "is empty now")
-	g.want("settings set --feature-level 4", "", 0, "")
 	g.want("release create pay v1", "", 0, "")
 	const render = "render pay --prefix base/ --overlay prod/"
 	for _, flags := range []string{"", " --key a.yaml", " --format tree", " --format env", " --explain"} {

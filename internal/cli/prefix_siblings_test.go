@@ -11,7 +11,6 @@ import (
 func TestPrefixThatIsAKeyWarnsOfSiblings(t *testing.T) {
 	const warning = `also matches "db/url_replica"`
 	g := newAPIFixture(t)
-	g.want("settings set --feature-level 4", "", 0, "")
 	g.save("schema", "{}")
 	at := strings.TrimSpace(g.want("put pay db/url --value 1 --type application/json", "", 0, "").out)
 	if got := g.want("rollback pay --prefix db/url --dry-run --to "+at, "", 0, ""); strings.Contains(got.err, "warning") {

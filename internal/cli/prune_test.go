@@ -88,7 +88,8 @@ func TestPruneKeepsConcurrentWrites(t *testing.T) {
 }
 
 func TestPruneSurvivesALostResponse(t *testing.T) {
-	url := nodeWithKeys(t, command.TxnKeysMax+2)
+	url := nodeWithKeys(t, 1)
+	succeed(t, url, numberedLines(command.TxnKeysMax+1, "a"), "import", "pay", "-")
 	if got := runCommand(t.Context(), url, "A=1", "import", "pay",
 		"-", "--format=dotenv", "--prune", "--atomic"); !strings.Contains(got.err, "without --atomic") {
 		t.Errorf("got %+v, want a refusal", got)
@@ -99,7 +100,7 @@ func TestPruneSurvivesALostResponse(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	})
 	got := runCommand(t.Context(), proxy, "A=1", "import", "pay", "-", "--format=dotenv", "--prune", "-o", "json")
-	if want := `{"created":1,"changed":0,"same":0,"deleted":130,"revision":134}` + "\n"; got.status != exitOK ||
+	if want := `{"created":1,"changed":0,"same":0,"deleted":1002,"revision":7}` + "\n"; got.status != exitOK ||
 		got.out != want {
 		t.Errorf("got %+v, want %s", got, want)
 	}

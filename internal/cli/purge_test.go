@@ -9,7 +9,6 @@ import (
 func TestPurgeSuggestsOneRolloutWithTheChannelsChecks(t *testing.T) {
 	g := newAPIFixture(t)
 	for _, line := range []string{
-		"settings set --feature-level 7",
 		"put pay db --value hunter2",
 		"channel set pay live",
 		"rollout start pay live",
@@ -30,7 +29,6 @@ func TestPurgeSuggestsOneRolloutWithTheChannelsChecks(t *testing.T) {
 
 func TestPurgeStatusCoversOnlyItsNamespace(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("settings set --feature-level 5", "", 0, "")
 	for _, line := range []string{
 		"put pay db --value hunter2", "put shop db --value hunter2", "put pay db --value rotated",
 	} {
@@ -39,15 +37,13 @@ func TestPurgeStatusCoversOnlyItsNamespace(t *testing.T) {
 	g.want("purge pya --admin --yes", "", 1, "nothing was purged: namespace pya has no keys and no history")
 	g.want("purge pay --admin --yes", "", 0, "rewritten")
 	g.want("purge shop --admin --status", "", 1, "never purged")
-	g.want("purge pay --admin --status", "", 0, "the history of pay starts at revision 6")
-	g.want("log pay --from 1", "", 0, "history no longer has the changes of pay up to revision 6")
-	g.want("log", "", 0, "of some namespaces up to revision 6")
+	g.want("purge pay --admin --status", "", 0, "the history of pay starts at revision 4")
+	g.want("log pay --from 1", "", 0, "history no longer has the changes of pay up to revision 4")
+	g.want("log", "", 0, "of some namespaces up to revision 4")
 }
 
 func TestAPurgeNamesWhatWouldKeepTheLeakedValue(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("purge pay --admin", "y\n", 1, "level 5")
-	g.want("settings set --feature-level 5", "", 0, "")
 	g.want("purge pay --admin --status", "", 1, "never purged")
 	g.want("put pay db --value hunter2", "", 0, "")
 	g.want("put pay dba --value 1", "", 0, "")
@@ -85,7 +81,7 @@ func TestAPurgeNamesWhatWouldKeepTheLeakedValue(t *testing.T) {
 func TestAPurgesStatusFailsAfterALaterRemoval(t *testing.T) {
 	g := newAPIFixture(t)
 	g.save("schema", "{}")
-	for _, line := range []string{"settings set --feature-level 5", "put pay db --value hunter2",
+	for _, line := range []string{"put pay db --value hunter2",
 		"release create pay v1", "put pay db --value rotated",
 		"schema set pay app/ schema", "channel set pay live", "put shop db --value 1"} {
 		g.want(line, "", 0, "")

@@ -9,7 +9,7 @@ func TestEveryReasonTakesACommitMessage(t *testing.T) {
 	g := newServing(t)
 	for _, line := range []string{
 		"put pay app/v --value 2", "rollout start pay live --no-wait", "rollout withdraw pay live",
-		"rollback pay --prefix app/ --to 4 --yes",
+		"rollback pay --prefix app/ --to 2 --yes",
 	} {
 		g.want(line+" --reason 'Lower the pool\r\n\r\nIt was\ttoo large.\n'", "", 0, "")
 		g.want("log pay --count 1", "", 0, "Lower the pool; It was too large.\n")

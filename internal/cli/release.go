@@ -36,8 +36,8 @@ func releaseMakeCommand(env *command.Env) *cobra.Command {
 		Short:   "Create a release",
 		Long: `Create a release and print the new revision. The command fails if the name is taken or the
 prefix has no keys. A release holds up to 10,000 keys and 8 MiB, and counts towards the
-quota. From feature level 9, a namespace's releases pay for each version of a key once. A
-namespace has up to 1,500 releases.`,
+quota. A namespace's releases pay for each version of a key once. A namespace has up to
+1,500 releases.`,
 		Example: "  conclave release create pay v42 --prefix app/\n  conclave release create pay v41 --prefix app/ --revision 473",
 		RunE:    command.RunE(env, runReleaseMake, &opts, &opts.namespace, &opts.name),
 	}
@@ -65,8 +65,8 @@ func releaseListCommand(env *command.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list NAMESPACE",
 		Short: "List the releases of a namespace",
-		Long: `List releases, oldest first. BYTES is the size of a full copy. From feature level 9, releases
-share the versions of keys, so together they take less of the quota.`,
+		Long: `List releases, oldest first. BYTES is the size of a full copy. Releases share the versions
+of keys, so together they take less of the quota.`,
 		Example: "  conclave release list pay",
 		RunE:    command.RunE(env, runReleaseList, &opts, &opts.namespace),
 	}

@@ -11,16 +11,14 @@ func TestReleasesFromMakeToDelete(t *testing.T) {
 		status int
 		says   string
 	}{
-		{"put pay app/url --value old", 0, "3"},
-		{"release make pay V1 --prefix app/", 1, "needs level 4"},
-		{"settings set --feature-level 4", 0, ""},
+		{"put pay app/url --value old", 0, "2"},
 		{"put pay app/url --value new", 0, ""},
 		{"put pay other --value kept", 0, ""},
-		{"release make pay V1 --prefix app/ --revision 3", 0, ""},
+		{"release make pay V1 --prefix app/ --revision 2", 0, ""},
 		{"release make pay v2", 0, ""},
 		{"release make pay v2", exitChanged, "choose another name"},
 		{"release make pay v3 --prefix typo/", exitNotFound, "needs at least one"},
-		{"release list pay -o json", 0, `{"name":"V1","prefix":"app/","revision":3,"createRevision":7,`},
+		{"release list pay -o json", 0, `{"name":"V1","prefix":"app/","revision":2,"createRevision":5,`},
 		{"release list pay", 0, "app/"},
 		{"get pay app/url --release V1", 0, "old"},
 		{"get pay app/url --release=", 2, "expected the name"},

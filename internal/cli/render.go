@@ -14,9 +14,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/agent"
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/format/layered"
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // documentJSON is the JSON form of a document.
@@ -158,9 +156,8 @@ func printDocument(
 		return err
 	}
 	warnIfStale(env, o.ReadOptions)
-	warnUnusedSources(env, o.Pin(document), document)
-	// Warn about a variable such as LD_PRELOAD, unless the node has done so. Nodes of version 0.2.0 never do,
-	// and no node inspects a file that it returns as stored.
+	// Warn about a variable such as LD_PRELOAD, unless the node has done so. It doesn't inspect a file
+	// that it returns as stored.
 	name := agent.LoaderVariable(o.Format, document.Bytes)
 	if name != "" && !strings.Contains(strings.Join(document.Warnings, ""), name) {
 		env.Warnf("the variable %s controls the C library and can make it load code; conclave agent refuses it, so rename its key", name)
@@ -222,22 +219,5 @@ func warnLayers(
 			env.WarnIfEmpty(ctx, c, namespace, prefix, o.ReadOptions)
 		}
 		env.WarnIfMatchesSiblings(ctx, c, namespace, prefix, o.ReadOptions)
-	}
-}
-
-// warnUnusedSources warns about a layer or key that adds nothing, unless the node has done so.
-func warnUnusedSources(env *command.Env, o client.RenderOptions, d *client.Document) {
-	coverage := document.Coverage{
-		Prefix:   o.Prefix,
-		Overlays: o.Overlays.Prefixes(),
-		Files:    o.Keys.Names(),
-		Counts:   d.Keys,
-		Sources:  d.Sources,
-	}
-	if o.Release != "" && len(coverage.Files) > 0 {
-		coverage.Counts = nil // Only the node knows whether a release's layer has other files.
-	}
-	for _, warning := range layered.CoverageWarnings(coverage) {
-		env.WarnOnce(warning)
 	}
 }

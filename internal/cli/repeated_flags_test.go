@@ -89,7 +89,6 @@ func TestEveryFlagKeepsBothValuesOrWarns(t *testing.T) {
 
 func TestRepeatedFlagWarnsAndKeepsTheLastValue(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("settings set --feature-level 8", "", exitOK, "")
 	g.want("put pay common/log --value info", "", exitOK, "")
 	g.want("put pay web/port --value 80", "", exitOK, "")
 	once := g.want("render pay --prefix web/", "", exitOK, "")

@@ -122,7 +122,6 @@ func fieldsOf(t *testing.T, key string, text []byte) (fields map[string]any) {
 
 func TestARevertChangesExactlyItsFieldsOrIsRefused(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("settings set --feature-level 6", "", 0, "")
 	c, err := client.New(client.Options{Endpoints: []string{g.server.URL}})
 	g.check(err)
 	defer c.Close()
@@ -186,7 +185,6 @@ func TestARevertChangesExactlyItsFieldsOrIsRefused(t *testing.T) {
 
 func TestARevertMergesAwkwardFilesOrNothing(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("settings set --feature-level 6", "", 0, "")
 	for _, c := range []struct{ key, then, made, now, want string }{
 		{"latin.properties", "a=caf\xe9\nb=1\n", "a=caf\xe9\nb=2\n", "a=th\xe9\nb=2\n", "a=th\xe9\nb=1\n"},
 		{"comment.yaml", "a: 1 # one\n", "a: 2 # one\n", "a: 2 # why\n", "a: 1 # why\n"},
@@ -220,38 +218,36 @@ func TestARevertMergesAwkwardFilesOrNothing(t *testing.T) {
 
 func TestAMergedRevertWritesOnlyWhatItShowed(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("settings set --feature-level 6", "", 0, "")
-	g.want("put pay a.env -", "A=1\nB=1\n", 0, "4")
-	g.want("txn pay -", `{"then":[{"op":"put","key":"a.env","text":"A=2\nB=1\n"},{"op":"put","key":"new","text":"x"}]}`, 0, "5")
-	g.want("put pay a.env -", "A=2\nB=2\n", 0, "6")
-	g.want("revert pay 5 --dry-run", "", 0, "- A=2\n+ A=1\n  B=2\ndeleted new")
+	g.want("put pay a.env -", "A=1\nB=1\n", 0, "2")
+	g.want("txn pay -", `{"then":[{"op":"put","key":"a.env","text":"A=2\nB=1\n"},{"op":"put","key":"new","text":"x"}]}`, 0, "3")
+	g.want("put pay a.env -", "A=2\nB=2\n", 0, "4")
+	g.want("revert pay 3 --dry-run", "", 0, "- A=2\n+ A=1\n  B=2\ndeleted new")
 	p := g.program("", io.Discard, io.Discard)
-	p.Stdin = answerAfter(func() { g.want("put pay a.env -", "A=2\nB=3\n", 0, "7") })
-	if status := run(t.Context(), p, words("revert pay 5")); status != exitChanged {
+	p.Stdin = answerAfter(func() { g.want("put pay a.env -", "A=2\nB=3\n", 0, "5") })
+	if status := run(t.Context(), p, words("revert pay 3")); status != exitChanged {
 		t.Errorf("status %d after a change behind the prompt", status)
 	}
-	g.want("revert pay 5 --yes --reason why", "", 0, "8")
+	g.want("revert pay 3 --yes --reason why", "", 0, "6")
 	g.want("log pay --count 1", "", 0, "why\n    modified a.env\n      A: 2 -> 1\n    deleted new")
 }
 
 func TestARefusedRevertNamesOnlyWhatDoesNotMerge(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("settings set --feature-level 6", "", 0, "")
 	write := func(list, variables, revision string) {
 		g.want("txn pay -", fmt.Sprintf(`{"then":[{"op":"put","key":"a.env","text":%q},{"op":"put","key":"l.yaml","text":%q}]}`,
 			variables, list), 0, revision)
 	}
-	write("flags: [{host: a, n: 1}]", "A=1\nB=1\n", "4")
-	write("flags: [{host: a, n: 2}]", "A=2\nB=1\n", "5")
-	write("flags: [{host: b, n: 2}]", "A=2\nB=2\n", "6")
+	write("flags: [{host: a, n: 1}]", "A=1\nB=1\n", "2")
+	write("flags: [{host: a, n: 2}]", "A=2\nB=1\n", "3")
+	write("flags: [{host: b, n: 2}]", "A=2\nB=2\n", "4")
 	const cause = `it is unclear which item of the field "flags" the revision changed`
-	g.want("revert pay 5 --dry-run", "", exitChanged, `after revision 5: "l.yaml" (revision 6: `+cause+")\n")
-	g.want("revert pay 5 --yes", "", exitChanged, `"l.yaml" doesn't merge: `+cause)
+	g.want("revert pay 3 --dry-run", "", exitChanged, `after revision 3: "l.yaml" (revision 4: `+cause+")\n")
+	g.want("revert pay 3 --yes", "", exitChanged, `"l.yaml" doesn't merge: `+cause)
 
 	// A key that was already repaired by hand doesn't block the other keys.
-	g.want("put pay l.yaml -", "flags: [{host: a, n: 1}, {host: b, n: 2}]", 0, "7")
-	g.want("revert pay 5 --yes", "", 0, "8")
+	g.want("put pay l.yaml -", "flags: [{host: a, n: 1}, {host: b, n: 2}]", 0, "5")
+	g.want("revert pay 3 --yes", "", 0, "6")
 	g.want("get pay a.env", "", 0, "A=1\nB=2\n")
 	g.want("get pay l.yaml", "", 0, "flags: [{host: a, n: 1}, {host: b, n: 2}]")
-	g.want("revert pay 5 --yes", "", exitChanged, "a later change undid the revision")
+	g.want("revert pay 3 --yes", "", exitChanged, "a later change undid the revision")
 }

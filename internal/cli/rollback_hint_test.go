@@ -15,10 +15,10 @@ func TestRollbackHintWorksWhenPasted(t *testing.T) {
 			"rollout start pay live --no-wait", "rollout withdraw pay live", "delete pay app/w"},
 		"skip the steps": {"rollout start pay live --now", "put pay app/untried --value x"},
 	} {
-		for _, back := range []string{"revert pay 8 --yes", "rollback pay --prefix app/v --to 4 --yes"} {
+		for _, back := range []string{"revert pay 6 --yes", "rollback pay --prefix app/v --to 2 --yes"} {
 			t.Run(want+" after "+back, func(t *testing.T) {
 				g := newServing(t)
-				g.want("put pay app/v --value bad", "", 0, "8")
+				g.want("put pay app/v --value bad", "", 0, "6")
 				for _, line := range steps {
 					g.want(line, "", 0, "")
 				}

@@ -21,7 +21,6 @@ func (happen answerAfter) Read(p []byte) (int, error) {
 
 func TestATeamsNameMayHaveSpacesAndCommas(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("settings set --feature-level 5", "", 0, "")
 	g.want("access mode pay enforced", "", 0, "")
 	for given, want := range map[string]string{
 		"team:/eng/on call, token:app\r":  `["team:/eng/on call","token:app"]`,
@@ -40,7 +39,6 @@ func TestATeamsNameMayHaveSpacesAndCommas(t *testing.T) {
 func TestApproveShowsTheDiffAndCoversOnlyThat(t *testing.T) {
 	g := newAPIFixture(t)
 	const approve, asApp = "rollout approve pay live --prefix app/", " --client-token-file app"
-	g.want("settings set --feature-level 5", "", 0, "")
 	g.want("channel set pay live --prefix app/ --approvers token:app --admin", "", 1, "needs the mode enforced")
 	g.want("channel set pay live --prefix app/ --approvers token:app --admin",
 		"", 1, "run conclave access mode pay enforced")
@@ -103,7 +101,6 @@ func TestAReleaseThatTakesAnApprovedNameReachesNoReader(t *testing.T) {
 					g.want(line+" --admin", "", 0, "")
 				}
 			}
-			admin("settings set --feature-level 5")
 			g.want("access set pay -", `{"mode":"enforced","rules":[{"who":["token:app"],"may":["read"],"keys":[""]}]}`, 0, "")
 			admin("channel set pay live --prefix app/ --approvers token:app")
 			for _, release := range []string{"v1", "v2"} {

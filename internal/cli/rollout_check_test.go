@@ -41,7 +41,7 @@ func (l eagerLeader) Pass(ctx context.Context, result gate.CheckResult) error {
 func TestChecksPassAndWithdraw(t *testing.T) {
 	tier.Long(t)
 	g := newAPIFixture(t)
-	alone := newSoloCluster()
+	alone := newSoloCluster(t)
 	store, err := config.NewStore(alone.State, alone, config.StoreOptions{})
 	g.check(err)
 	handler, err := httpapi.New(httpapi.Options{Store: store, Cluster: alone, Rollouts: eagerLeader{store}})
@@ -55,7 +55,7 @@ func TestChecksPassAndWithdraw(t *testing.T) {
 	g.save("good", "#!/bin/sh\ntest \"$CONCLAVE_READERS $CONCLAVE_RELEASE\" = 'pod-1,pod-2 live-r6'\n")
 	g.save("bad", "#!/bin/sh\necho 7% errors; exit 3\n")
 	for _, line := range []string{
-		"settings set --feature-level 5", "put pay k --value 1", "channel set pay live --check errors --silence 5s",
+		"put pay k --value 1", "channel set pay live --check errors --silence 5s",
 		"rollout start pay live --now", "put pay k --value 2",
 	} {
 		g.want(line, "", 0, "")

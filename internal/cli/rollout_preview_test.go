@@ -3,8 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"net/http"
-	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
@@ -13,7 +11,6 @@ import (
 // newPreviewStore has the channels staging and prod, which merge app.yaml over base/.
 func newPreviewStore(t *testing.T) *apiFixture {
 	g := newAPIFixture(t)
-	g.want("settings set --feature-level 8", "", 0, "")
 	g.putYAML("base", "db: {host: localhost, pool: 8, timeout: 5}\nlog: info")
 	g.putYAML("staging", "db: {host: db.staging, timeout: 60}")
 	g.putYAML("prod", "db: {host: db.prod}")
@@ -224,27 +221,15 @@ func TestStartRollsOutWhatItShowed(t *testing.T) {
 }
 
 func TestChannelListShowsKeysThatAreNotRolledOut(t *testing.T) {
-	for _, hasRoute := range []bool{true, false} {
-		g := newPreviewStore(t)
-		old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path == "/v1/channels" { // A node of 0.6.0 answers as for any unknown path.
-				r.URL.Path = "/v1/unknown"
-			}
-			g.server.Config.Handler.ServeHTTP(w, r)
-		}))
-		t.Cleanup(old.Close)
-		if !hasRoute {
-			g.env["CONCLAVE_ENDPOINT"] = old.URL
-		}
-		g.putYAML("base", "log: debug")
-		g.putYAML("prod", "log: warn")
-		g.want("rollout start pay staging --no-wait", "", 0, "")
-		g.want("channel get pay prod", "", 0, "not rolled out  2 keys")
-		for _, line := range []string{"channel list", "channel list pay"} {
-			rows := strings.Split(g.want(line, "", 0, "").out, "\n")
-			if !strings.HasSuffix(rows[1], "; NOT ROLLED OUT: 2 keys") || strings.Contains(rows[2], "NOT ROLLED") {
-				t.Errorf("%s, with the route %v: got %q, want 2 keys for prod and none for staging", line, hasRoute, rows)
-			}
+	g := newPreviewStore(t)
+	g.putYAML("base", "log: debug")
+	g.putYAML("prod", "log: warn")
+	g.want("rollout start pay staging --no-wait", "", 0, "")
+	g.want("channel get pay prod", "", 0, "not rolled out  2 keys")
+	for _, line := range []string{"channel list", "channel list pay"} {
+		rows := strings.Split(g.want(line, "", 0, "").out, "\n")
+		if !strings.HasSuffix(rows[1], "; NOT ROLLED OUT: 2 keys") || strings.Contains(rows[2], "NOT ROLLED") {
+			t.Errorf("%s: got %q, want 2 keys for prod and none for staging", line, rows)
 		}
 	}
 }

@@ -25,10 +25,19 @@ import (
 // soloCluster is a single-node cluster whose clock advances one second per command.
 type soloCluster struct{ *harness.Solo }
 
-func newSoloCluster() *soloCluster {
-	return &soloCluster{&harness.Solo{State: config.NewState(), Stamp: func(index uint64) config.Stamp {
-		return config.Stamp{TimeMillis: 1_750_000_000_000 + 1000*index, ElapsedMillis: 1000}
-	}}}
+// newSoloCluster returns a cluster with a new store, whose first entry sets the feature level as a node's does.
+func newSoloCluster(t testing.TB) *soloCluster {
+	solo := &harness.Solo{State: config.NewState(), Stamp: func(index uint64) config.Stamp {
+		return config.Stamp{TimeMillis: 1_750_000_000_000 + 1000*(index-1), ElapsedMillis: 1000}
+	}}
+	first, err := (&config.FirstLevel{Level: config.FeatureLevel}).Encode()
+	if err == nil {
+		_, err = solo.Propose(t.Context(), first, false)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &soloCluster{solo}
 }
 
 func (l *soloCluster) Cluster(context.Context) (httpapi.ClusterStatus, error) {
@@ -46,7 +55,7 @@ func (l *soloCluster) disks(context.Context, uint64) ([]httpapi.PurgedDisk, erro
 // startNode serves the client API over an unreplicated store, and returns its URL.
 func startNode(t *testing.T) string {
 	t.Helper()
-	alone := newSoloCluster()
+	alone := newSoloCluster(t)
 	store, err := config.NewStore(alone.State, alone, config.StoreOptions{})
 	if err != nil {
 		t.Fatal(err)

@@ -7,21 +7,18 @@ import (
 	"testing"
 )
 
-// completedWith is a node of 0.6.0 whose channel has completed a rollout, and whose readers are as given.
+// completedWith is a node whose channel has completed a rollout. Its summaries lack the readers, as they do if the
+// leader is slow, so a command asks the handler readers.
 func completedWith(readers http.HandlerFunc) http.HandlerFunc {
-	const channel = `{"name":"live","stable":"live-r6","policy":{"prefix":"app/"},"rollout":{"id":7,"state":"completed","release":"live-r6"}}`
+	const channel = `{"name":"live","namespace":"pay","stable":"live-r6","policy":{"prefix":"app/"},"rollout":{"id":7,"state":"completed","release":"live-r6"}}`
 	return func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/v1/readers/") {
 			readers(w, r)
 			return
 		}
-		if r.URL.Path == "/v1/channels" {
-			refuse(http.StatusNotFound, `"code":"no_such_endpoint","title":"No endpoint"`)(w, r)
-			return
-		}
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("Conclave-Revision", "48")
-		if r.URL.Path == "/v1/channels/pay" {
+		if r.URL.Path == "/v1/channels" {
 			fmt.Fprint(w, `{"channels":[`+channel+`]}`)
 			return
 		}

@@ -14,11 +14,11 @@ import (
 
 const undoWarning = "warning: you may not be able to undo this delete"
 
-// fullHistoryFixture returns a store at level 9 with a full history of 1 MiB, which has room for 85 KiB of one
+// fullHistoryFixture returns a store with a full history of 1 MiB, which has room for 85 KiB of one
 // transaction and 32 KiB of several. The token app may use the keys of pay, but can't read the store's usage.
 func fullHistoryFixture(t *testing.T) *apiFixture {
 	g := newAPIFixture(t)
-	g.want("settings set --feature-level 9 --history-size 1MiB", "", 0, "")
+	g.want("settings set --history-size 1MiB", "", 0, "")
 	g.want("put pay small/a - --type text/plain", strings.Repeat("s", 60_000), 0, "")
 	g.want("put pay large/a - --type text/plain", strings.Repeat("l", 200_000), 0, "")
 	g.want("put pay large/b --type text/plain --value b", "", 0, "")
@@ -126,21 +126,6 @@ func TestPruneCountsWhatTheImportReplaces(t *testing.T) {
 	g.want(prune+" --dry-run"+asApp, "", 0, "To save the keys first")
 	g.wantNoUndoWarning("import pay source --prefix large/ --dry-run"+asApp, "")
 	g.want(prune+" --strict"+asApp, "", 0, undoWarning)
-}
-
-// A member of 0.10.0 lists no bounds, so the command computes them.
-func TestUndoWarningWithoutListedBounds(t *testing.T) {
-	g := fullHistoryFixture(t)
-	g.want("put pay huge/a - --type text/plain"+asApp, strings.Repeat("h", 1<<20), 0, "")
-	g.proxy(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
-		if r.URL.Path == "/v1/cluster" && r.URL.Query().Has("limits") {
-			r.URL.RawQuery = "limits=1"
-		}
-		node.ServeHTTP(w, r)
-	})
-	g.wantNoUndoWarning("delete pay --prefix small/ --dry-run --admin", "")
-	g.want("delete pay --prefix large/ --dry-run --admin", "", 0, "room for only 85 KiB")
-	g.want("delete pay --prefix huge/ --dry-run"+asApp, "", 0, "room for only 682 KiB")
 }
 
 func TestDeleteSaysIfItCannotTellAboutUndo(t *testing.T) {

@@ -24,16 +24,16 @@ func TestRolloutStartAndAdviceWarnOfWithdrawnChange(t *testing.T) {
 	} {
 		t.Run(state, func(t *testing.T) {
 			g := newServing(t)
-			g.want("put pay app/v --value bad", "", 0, "8")
+			g.want("put pay app/v --value bad", "", 0, "6")
 			retreat(g)
-			named := `"app/v" (` + state + " with live-r8)"
+			named := `"app/v" (` + state + " with live-r6)"
 			g.want("put pay app/other --value 1", "", 0, named)
 			revision := strings.TrimSpace(g.want("put pay app/other --value 2", "", 0, named).out)
 			if got := g.want("revert pay --yes "+revision, "", 0, named); strings.Contains(got.err, "--now") {
 				t.Errorf("the advice skips the steps: %s", got.err)
 			}
-			g.want("rollout start pay live --no-wait --release live-r8", "", 0, named)
-			g.want("rollout start pay live --no-wait --revision 8", "", 0, named)
+			g.want("rollout start pay live --no-wait --release live-r6", "", 0, named)
+			g.want("rollout start pay live --no-wait --revision 6", "", 0, named)
 			_, warning, _ := strings.Cut(g.want("rollout start pay live --no-wait", "", 0, named).err, "warning:")
 			if strings.Contains(warning, "app/other") {
 				t.Errorf("a new change counts as withdrawn: %s", warning)
@@ -90,17 +90,17 @@ func TestAWithdrawnChangeIsFoundAfterLaterEdits(t *testing.T) {
 
 func TestAnEarlierWithdrawalIsNamedAfterAnotherRollout(t *testing.T) {
 	g := newServing(t)
-	g.want("put pay app/w --value 1", "", 0, "8")
-	g.want("delete pay app/v", "", 0, "9")
+	g.want("put pay app/w --value 1", "", 0, "6")
+	g.want("delete pay app/v", "", 0, "7")
 	g.withdraw()
-	g.want("rollout start pay live --now --revision 8", "", 0, "completed")
-	g.want("put pay app/w --value 2", "", 0, `readers: "app/v" (withdrawn with live-r9);`)
+	g.want("rollout start pay live --now --revision 6", "", 0, "completed")
+	g.want("put pay app/w --value 2", "", 0, `readers: "app/v" (withdrawn with live-r7);`)
 }
 
 func TestTheLastWithdrawalIsNamedWithoutEvents(t *testing.T) {
 	g := newAPIFixture(t)
 	for _, line := range []string{
-		"settings set --feature-level 5", "put pay app/v --value good", "channel set pay live --prefix app/",
+		"put pay app/v --value good", "channel set pay live --prefix app/",
 		"rollout start pay live", "put pay app/v --value bad",
 	} {
 		g.want(line, "", 0, "")

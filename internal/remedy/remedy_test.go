@@ -61,8 +61,7 @@ func renderWarning(t *testing.T, overlayKeys ...string) string {
 	for i, key := range overlayKeys {
 		sources = append(sources, document.Part{Key: key, Value: fmt.Appendf(nil, "a: 2\nb%d: null\n", i)})
 	}
-	options := document.FileOptions{FeatureLevel: document.NewestCorrections}
-	rendered, err := new(document.Workspace).RenderFile(sources, options)
+	rendered, err := new(document.Workspace).RenderFile(sources, document.FileOptions{})
 	if err != nil || len(rendered.Warnings) != 1 {
 		t.Fatalf("RenderFile returned the warnings %q and %v, want one warning", rendered.Warnings, err)
 	}

@@ -24,7 +24,7 @@ func (s Shortfall) String() string {
 	return fmt.Sprintf(shortfallFormat, s.MissingBytes, s.UnusedBytes)
 }
 
-// ParseShortfall returns the shortfall in an error's detail, or the zero value. A node of 0.10.0 names none.
+// ParseShortfall returns the shortfall in an error's detail, or the zero value.
 func ParseShortfall(detail string) Shortfall {
 	start := strings.LastIndex(detail, shortfallStart)
 	if start < 0 {

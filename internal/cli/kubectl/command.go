@@ -56,9 +56,9 @@ func (c Config) Pinned(ctx context.Context, namespace string) Config {
 	return c
 }
 
-// Get decodes the object TYPE/NAME.
-func (c Config) Get(ctx context.Context, object string, into any) error {
-	out, err := c.output(ctx, "get", object, "--ignore-not-found", "--output=json")
+// Get decodes the object TYPE/NAME, or the list TYPE. flags are further flags of kubectl get.
+func (c Config) Get(ctx context.Context, object string, into any, flags ...string) error {
+	out, err := c.output(ctx, append([]string{"get", object, "--ignore-not-found", "--output=json"}, flags...)...)
 	if err != nil {
 		return err
 	}

@@ -128,8 +128,7 @@ func (c *AdminClient) checkDefaultOps() error {
 		switch {
 		// These are the default client ports of the local node.
 		case local && (parsed.Port() == "8400" || parsed.Port() == "8443"):
-		// "members add --node" only warns, because scripts for 0.5.0 may pass it the local cluster's --endpoint.
-		case !local && c.Changed("endpoint") && !c.Changed("node"):
+		case !local && c.Changed("endpoint"):
 			return fmt.Errorf("--endpoint names a client port, but this command needs the operations port; pass --ops, such as --ops %s://%s",
 				parsed.Scheme, net.JoinHostPort(host, "8402"))
 		default:

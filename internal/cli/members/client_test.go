@@ -8,8 +8,8 @@ import (
 )
 
 // findOps only chooses the URLs. It connects to none of them.
-func TestAddNodeWarnsOfTheDefaultOps(t *testing.T) {
-	for endpoint, wantWarning := range map[string]bool{
+func TestAddNodeRefusesRemoteEndpointWithoutOps(t *testing.T) {
+	for endpoint, wantError := range map[string]bool{
 		"https://cfg.example:8443": true,
 		"http://127.0.0.1:8400":    false,
 	} {
@@ -23,9 +23,8 @@ func TestAddNodeWarnsOfTheDefaultOps(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := c.findOps()
-		warned := strings.Contains(stderr.String(), "using the operations port "+DefaultOps)
-		if err != nil || warned != wantWarning {
-			t.Errorf("%s: got error %v and %q, want no error and warning=%t", endpoint, err, &stderr, wantWarning)
+		if (err != nil) != wantError || stderr.Len() > 0 {
+			t.Errorf("%s: got error %v and %q, want error=%t and no warning", endpoint, err, &stderr, wantError)
 		}
 	}
 }

@@ -197,20 +197,17 @@ func TestPlanKeepsChecksumThatPodsRead(t *testing.T) {
 }
 
 func TestFolderKeepsDoubtfulChecksum(t *testing.T) {
-	released := settings
-	released.RemovesDoubtfulChecksums = true
 	explicit := settings
 	explicit.RemoveChecksums = []string{"checksum/config"}
 	for _, c := range []struct {
-		s                     Settings
-		removes, losesRestart bool
-	}{{settings, false, false}, {released, true, true}, {explicit, true, false}} {
+		s       Settings
+		removes bool
+	}{{settings, false}, {explicit, true}} {
 		plan, err := planOf(withChecksum("envFrom: [{secretRef: {name: in}}]", secretInput), c.s)
 		must(t, err)
 		removes := slices.Contains(plan.Patches[0].Removals, "checksum/config")
-		if removes != c.removes || plan.MayLoseRestart != c.losesRestart {
-			t.Errorf("%+v: got a removal: %v and MayLoseRestart: %v, want %v and %v",
-				c.s, removes, plan.MayLoseRestart, c.removes, c.losesRestart)
+		if removes != c.removes {
+			t.Errorf("%+v: got a removal: %v, want %v", c.s, removes, c.removes)
 		}
 	}
 }

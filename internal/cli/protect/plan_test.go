@@ -128,11 +128,6 @@ func TestPlanWithoutReplicas(t *testing.T) {
 	if got, want := plan.Findings[0].String(), "it tries no change"; !strings.Contains(got, want) {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	legacy := settings
-	legacy.Legacy = true
-	if got, want := outcome(input, legacy), "not protected, because it has no replicas"; !strings.Contains(got, want) {
-		t.Errorf("for a legacy folder, got %s, want %s", got, want)
-	}
 }
 
 // manualUpdates maps each field that stops a rolling update to the reason in its finding.
@@ -143,8 +138,6 @@ var manualUpdates = map[string]string{
 }
 
 func TestPlanWithManualUpdate(t *testing.T) {
-	legacy := settings
-	legacy.Legacy = true
 	for field, reason := range manualUpdates {
 		input := edited("replicas: 2", field)
 		plan, err := planOf(input, settings)
@@ -152,9 +145,6 @@ func TestPlanWithManualUpdate(t *testing.T) {
 		want := "protected without a trial, because " + reason + "\n  it gives no verdict"
 		if got := plan.Findings[0].String(); !strings.Contains(got, want) {
 			t.Errorf("got %s, want %s", got, want)
-		}
-		if got, want := outcome(input, legacy), "not protected, because "+reason; !strings.Contains(got, want) {
-			t.Errorf("for a legacy folder, got %s, want %s", got, want)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func describeRollout(channel *client.Channel) string {
 	case r.AwaitsApproval:
 		line = fmt.Sprintf("%s waits for approval by %s", r.Release, strings.Join(channel.Policy.Approvers, " or "))
 	default:
-		line = describeStep(r, channel.Policy.Steps)
+		line = describeStep(r)
 	}
 	if r := channel.Rollout; r != nil && r.Retry != "" {
 		line += parenthesize("", r.Message)
@@ -35,14 +35,10 @@ func describeRollout(channel *client.Channel) string {
 	return line
 }
 
-// describeStep returns one line about a running rollout's step. steps comes from the channel's policy, and is
-// used only if the node is too old to report the rollout's own steps.
-func describeStep(r *client.Rollout, steps []string) string {
+// describeStep returns one line about a running rollout's step.
+func describeStep(r *client.Rollout) string {
 	line := r.Release + " started" + parenthesize("approved by ", r.ApprovedBy)
-	if r.Steps != "" {
-		steps = r.Steps.List()
-	}
-	if r.Step > 0 {
+	if steps := r.Steps.List(); r.Step > 0 && len(steps) > 0 {
 		share := steps[min(r.Step, len(steps))-1]
 		// The step "1" has a single reader, so show its name.
 		if share == "1" {

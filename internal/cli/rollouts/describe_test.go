@@ -8,22 +8,20 @@ import (
 )
 
 func TestEachStateOfARolloutIsDescribed(t *testing.T) {
-	const running = client.RolloutRunning
+	const running, steps = client.RolloutRunning, "1,100%"
 	for want, r := range map[string]client.Rollout{
 		"v2 step 2/3 (10%)":                   {State: running, Step: 2, Steps: "1,10%,100%"},
-		"v2 step 2/2 (100%)":                  {State: running, Step: 2},
-		"v2 step 1/2 (a), halted: b rejected": {State: running, Step: 1, First: "a", Halted: "b rejected"},
+		"v2 step 2/2 (100%)":                  {State: running, Step: 2, Steps: steps},
+		"v2 step 1/2 (a), halted: b rejected": {State: running, Step: 1, Steps: steps, First: "a", Halted: "b rejected"},
 		"v2 withdrawn: slow (by user:dev)":    {State: client.RolloutWithdrawn, Reason: "slow", EndedBy: "user:dev"},
 		"v2 step 1/2 (a): waiting for the bake to end (3 accepted, 2 rescued, 4s left)\nnote: web/ was dropped": {
-			State: running, Step: 1, First: "a", Progress: &client.RolloutProgress{
+			State: running, Step: 1, Steps: steps, First: "a", Progress: &client.RolloutProgress{
 				Waiting: "the bake to end", Accepted: 3, Rescued: 2, BakeLeftMillis: 4000, Notes: []string{"web/ was dropped"},
 			},
 		},
 	} {
 		r.Release = "v2"
-		if got := describeStatus(&client.Channel{
-			Policy: client.ChannelPolicy{Steps: []string{"1", "100%"}}, Rollout: &r,
-		}); got != want {
+		if got := describeStatus(&client.Channel{Rollout: &r}); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -222,7 +222,7 @@ sidecar last, so its --probe would fail while the program drains, and withdraw a
 			// Errors from here on are not usage errors.
 			env.Connected = true
 			if err := agent.Leave(ctx, command.Trim(address)); err != nil {
-				return fmt.Errorf("can't tell the agent at %s to leave; run this next to an agent of 0.4.0 or later, with the same --status: %w", address, err)
+				return fmt.Errorf("can't tell the agent at %s to leave; run this next to the agent, with the same --status: %w", address, err)
 			}
 			return nil
 		},

@@ -118,8 +118,7 @@ type rolloutRisks struct {
 // showPreview prints the first changes of a rollout, and its warnings about layers. It returns the revision of the
 // keys that it compared, or 0. A failure is only a warning.
 //
-// The preview runs in the client. It needs no new permission or route, and works with members of 0.6.0. The start
-// then names the revision that the preview read.
+// The start then names the revision that the preview read, so that it rolls out what the user saw.
 func (o *rolloutStartOptions) showPreview(
 	ctx context.Context, env *command.Env, c *client.Client, channel *client.Channel,
 ) (revision uint64, risks rolloutRisks) {

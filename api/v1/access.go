@@ -1,10 +1,7 @@
 package v1
 
 import (
-	"slices"
-
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
 // AccessSpec configures access control; see docs/access.md.
@@ -77,17 +74,3 @@ const (
 	// PlaintextTokensAllowed accepts them, for example behind a service mesh.
 	PlaintextTokensAllowed PlaintextTokenPolicy = "Allowed"
 )
-
-func (a *AccessSpec) validate(path *field.Path) field.ErrorList {
-	if a == nil {
-		return nil
-	}
-	return slices.Concat(
-		oneOfIfSet(path.Child("mode"), a.Mode, AccessOpen, AccessReport, AccessEnforced),
-		maxLength(path.Child("audience"), a.Audience, 253),
-		matches(path.Child("audience"), a.Audience, noWhiteSpace, "must not contain white space"),
-		withinIfSet(path.Child("tokenLifetimeMaxSeconds"), a.TokenLifetimeMaxSeconds, 600, 31536000),
-		oneOfIfSet(path.Child("plaintextTokens"), a.PlaintextTokens, PlaintextTokensRefused, PlaintextTokensAllowed),
-		a.OIDC.validate(path.Child("oidc")),
-	)
-}

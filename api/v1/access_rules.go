@@ -1,12 +1,8 @@
 package v1
 
 import (
-	"regexp"
-	"slices"
-
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
 // StoreNamespace declares the rules and limits of one store namespace. The operator
@@ -102,85 +98,4 @@ type AccessStatus struct {
 	// firstAppliedTime is when the operator had first tried every declared entry.
 	// +optional
 	FirstAppliedTime *metav1.Time `json:"firstAppliedTime,omitempty"`
-}
-
-var (
-	storeNamespaceName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
-	ruleKey            = regexp.MustCompile(`^([^/*]+(/[^/*]+)*/?)?$`)
-	ruleSubject        = regexp.MustCompile(`^(anonymous|serviceaccount:[-a-z0-9]+/[-a-z0-9.]+|` +
-		`(serviceaccounts|configsets|configexports|configchannels):[-a-z0-9]+|(token|user|group|person):\S+|team:.+)$`)
-)
-
-// validateDeclaredAccess repeats only the schema's checks. The store makes all others, because an invalid spec
-// would stop the other entries, and the renewal of certificates.
-func (s *RaftClusterSpec) validateDeclaredAccess(spec *field.Path) field.ErrorList {
-	var errs field.ErrorList
-	hasRules := false
-	if s.Access != nil {
-		hasRules = s.Access.Rules != nil
-		errs = validateRules(spec.Child("access", "rules"), s.Access.Rules)
-	}
-	if s.Store.Namespaces != nil {
-		path := spec.Child("store", "namespaces")
-		errs = append(errs, maxItems(path, len(*s.Store.Namespaces), 1000)...)
-		for i, entry := range *s.Store.Namespaces {
-			hasRules = hasRules || entry.Rules != nil
-			errs = append(errs, entry.validate(path.Index(i))...)
-		}
-	}
-	hasMode := s.Access != nil && s.Access.Mode != nil
-	if hasRules && !hasMode {
-		errs = append(errs, field.Required(spec.Child("access", "mode"), "rules need a mode, such as Enforced"))
-	}
-	return errs
-}
-
-func (n *StoreNamespace) validate(path *field.Path) field.ErrorList {
-	errs := slices.Concat(
-		maxLength(path.Child("name"), n.Name, 63),
-		matches(path.Child("name"), n.Name, storeNamespaceName, "must be a DNS label"),
-		maxItems(path.Child("sensitive"), len(n.Sensitive), 16),
-		validateRules(path.Child("rules"), n.Rules),
-	)
-	for i, prefix := range n.Sensitive {
-		errs = append(errs, maxLength(path.Child("sensitive").Index(i), prefix, 512)...)
-	}
-	return errs
-}
-
-func validateRules(path *field.Path, rules *[]AccessRule) field.ErrorList {
-	if rules == nil {
-		return nil
-	}
-	errs := maxItems(path, len(*rules), 1000)
-	for i, rule := range *rules {
-		errs = append(errs, rule.validate(path.Index(i))...)
-	}
-	return errs
-}
-
-func (r *AccessRule) validate(path *field.Path) field.ErrorList {
-	errs := slices.Concat(
-		maxItems(path.Child("who"), len(r.Who), 64),
-		maxItems(path.Child("may"), len(r.May), 6),
-		maxItems(path.Child("keys"), len(r.Keys), 64),
-	)
-	if len(r.Who) == 0 || len(r.May) == 0 || len(r.Keys) == 0 {
-		errs = append(errs, field.Required(path, "who, may and keys each need an entry"))
-	}
-	for i, subject := range r.Who {
-		at := path.Child("who").Index(i)
-		errs = append(errs, maxLength(at, subject, 332)...)
-		errs = append(errs, matches(at, subject, ruleSubject, "must be a subject, such as serviceaccount:shop/web")...)
-	}
-	for i, right := range r.May {
-		at := path.Child("may").Index(i)
-		errs = append(errs, oneOf(at, right, "read", "write", "rollback", "schemas", "settings", "access")...)
-	}
-	for i, key := range r.Keys {
-		at := path.Child("keys").Index(i)
-		errs = append(errs, maxLength(at, key, 512)...)
-		errs = append(errs, matches(at, key, ruleKey, "must be a key or prefix without wildcards, such as db/")...)
-	}
-	return errs
 }

@@ -1,11 +1,7 @@
 package v1
 
 import (
-	"regexp"
-	"slices"
-
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
 // BackupSpec schedules backups of the whole store; see docs/operate/backups.md.
@@ -158,72 +154,4 @@ type BackupStatus struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=1024
 	Warning string `json:"warning,omitempty"`
-}
-
-// Patterns of the schema.
-var (
-	cronSchedule = regexp.MustCompile(`^(@[a-z]+|@every \S+|\S+( +\S+){4})$`)
-	ageRecipient = regexp.MustCompile(`^age1[a-z0-9]+$`)
-	s3Endpoint   = regexp.MustCompile(`^https?://[^\s/@?#]+/?$`)
-	s3Bucket     = regexp.MustCompile(`^[A-Za-z0-9][-._A-Za-z0-9]*$`)
-)
-
-func (b *BackupSpec) validate(path *field.Path) field.ErrorList {
-	if b == nil {
-		return nil
-	}
-	errs := slices.Concat(
-		maxLength(path.Child("schedule"), b.Schedule, 128),
-		matches(path.Child("schedule"), b.Schedule, cronSchedule, "must be five cron fields, or a macro such as @daily"),
-		b.To.validate(path.Child("to")),
-		withinIfSet(path.Child("keepDays"), b.KeepDays, 0, 36500),
-		maxItems(path.Child("recipients"), len(b.Recipients), 16),
-	)
-	for i, recipient := range b.Recipients {
-		if len(recipient) > 2048 || !ageRecipient.MatchString(recipient) { // It may be a private key, so don't quote it.
-			errs = append(errs, field.Invalid(path.Child("recipients").Index(i), field.OmitValueType{},
-				"must be an age public key, which starts with age1"))
-		}
-	}
-	return errs
-}
-
-func (r *RestoreSpec) validate(path *field.Path) field.ErrorList {
-	if r == nil {
-		return nil
-	}
-	return slices.Concat(
-		r.From.validate(path.Child("from")),
-		maxLength(path.Child("name"), r.Name, 256),
-		maxLength(path.Child("identitySecretName"), r.IdentitySecretName, 253),
-	)
-}
-
-func (l *BackupLocation) validate(path *field.Path) field.ErrorList {
-	if (l.S3 == nil) == (l.ClaimName == "") {
-		return field.ErrorList{field.Required(path, "set exactly one of s3 and claimName")}
-	}
-	if l.S3 == nil {
-		return maxLength(path.Child("claimName"), l.ClaimName, 253)
-	}
-	return l.S3.validate(path.Child("s3"))
-}
-
-func (s *S3Location) validate(path *field.Path) field.ErrorList {
-	var errs field.ErrorList
-	if s.SecretName == "" && s.ServiceAccountName == "" {
-		errs = append(errs, field.Required(path, "set secretName or serviceAccountName"))
-	}
-	return slices.Concat(errs,
-		maxLength(path.Child("endpoint"), s.Endpoint, 512),
-		matches(path.Child("endpoint"), s.Endpoint, s3Endpoint, "must be an http or https URL without a path"),
-		maxLength(path.Child("bucket"), s.Bucket, 63),
-		matches(path.Child("bucket"), s.Bucket, s3Bucket, "must be a bucket name; put a folder in prefix"),
-		maxLength(path.Child("prefix"), s.Prefix, 512),
-		maxLength(path.Child("region"), s.Region, 63),
-		oneOfIfSet(path.Child("addressing"), s.Addressing, S3Path, S3VirtualHost),
-		maxLength(path.Child("secretName"), s.SecretName, 253),
-		maxLength(path.Child("serviceAccountName"), s.ServiceAccountName, 253),
-		maxLength(path.Child("caConfigMapName"), s.CAConfigMapName, 253),
-	)
 }

@@ -260,8 +260,6 @@ const (
 	ReasonSettingsPending = "SettingsPending"
 	// ReasonSettingsRefused: the leader refuses the change.
 	ReasonSettingsRefused = "SettingsRefused"
-	// ReasonSettingsUnsupported: the leader's version doesn't support spec.store.
-	ReasonSettingsUnsupported = "SettingsUnsupported"
 	// ReasonSettingsUnknown: there is no leader to ask.
 	ReasonSettingsUnknown = "SettingsUnknown"
 )
@@ -292,10 +290,6 @@ const (
 	ReasonAccessPending = "AccessPending"
 	// ReasonAccessRefused: the leader refuses spec.access.mode, or a declared rule that it waits for.
 	ReasonAccessRefused = "AccessRefused"
-	// ReasonFeatureLevelTooLow: spec.access.mode needs a higher feature level.
-	ReasonFeatureLevelTooLow = "FeatureLevelTooLow"
-	// ReasonAccessUnsupported: the leader's version has no access control.
-	ReasonAccessUnsupported = "AccessUnsupported"
 	// ReasonAccessUnknown: there is no leader to ask.
 	ReasonAccessUnknown = "AccessUnknown"
 )
@@ -312,8 +306,6 @@ const (
 	ReasonAudienceUnsafe = "AudienceUnsafe"
 	// ReasonSignInUnavailable: spec.access.oidc is unusable, or a member can't reach its provider.
 	ReasonSignInUnavailable = "SignInUnavailable"
-	// ReasonIdentityUnsupported: a member's version verifies no tokens, or ignores spec.access.oidc.
-	ReasonIdentityUnsupported = "IdentityUnsupported"
 	// ReasonIdentityUnknown: no running member answers.
 	ReasonIdentityUnknown = "IdentityUnknown"
 )
@@ -393,7 +385,7 @@ const (
 const (
 	// ReasonNotStalled: the operator can proceed.
 	ReasonNotStalled = "NotStalled"
-	// ReasonInvalidSpec: the spec breaks a rule of its schema.
+	// ReasonInvalidSpec: the spec has a value that RaftCluster.Validate refuses.
 	ReasonInvalidSpec = "InvalidSpec"
 	// ReasonNameConflict: another owner's object has a name that the cluster needs.
 	ReasonNameConflict = "NameConflict"

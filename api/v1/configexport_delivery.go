@@ -92,7 +92,7 @@ type ExportBake struct {
 	// +optional
 	StartTime *metav1.Time `json:"startTime,omitempty"`
 
-	// failures is no longer written. Version 0.9.0 counted failures here.
+	// failures is a count of failures that a stored status may still hold. The operator no longer writes it.
 	// +optional
 	Failures int32 `json:"failures,omitempty"`
 

@@ -1,11 +1,9 @@
 package v1
 
 import (
-	"regexp"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
 // ConfigFromSpec selects the ConfigSets, ConfigExports and ConfigChannels that may use a cluster.
@@ -22,19 +20,6 @@ type ConfigFromSpec struct {
 	// +kubebuilder:validation:items:MaxLength=63
 	// +kubebuilder:validation:items:Pattern=`^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$`
 	Namespaces []string `json:"namespaces,omitempty"`
-}
-
-var namespaceOrAll = regexp.MustCompile(`^(\*|[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)$`)
-
-func (c *ConfigFromSpec) validate(path *field.Path) field.ErrorList {
-	path = path.Child("namespaces")
-	errs := maxItems(path, len(c.Namespaces), 1000)
-	for i, name := range c.Namespaces {
-		if !namespaceOrAll.MatchString(name) {
-			errs = append(errs, field.Invalid(path.Index(i), name, `must be the name of a namespace, or "*"`))
-		}
-	}
-	return errs
 }
 
 // AllowsConfigFrom reports whether a namespace's ConfigSets and ConfigExports may use the cluster.

@@ -1,9 +1,5 @@
 package v1
 
-import (
-	"k8s.io/apimachinery/pkg/util/validation/field"
-)
-
 // DisruptionBudgetSpec controls the members' PodDisruptionBudget.
 type DisruptionBudgetSpec struct {
 	// mode Managed maintains a PodDisruptionBudget that refuses any eviction that would
@@ -23,8 +19,3 @@ const (
 	// DisruptionBudgetDisabled creates no PodDisruptionBudget.
 	DisruptionBudgetDisabled DisruptionBudgetMode = "Disabled"
 )
-
-func (d *DisruptionBudgetSpec) validate(path *field.Path) field.ErrorList {
-	// The CRD of an older release has no such field, and so no default. Nil means Managed.
-	return oneOfIfSet(path.Child("mode"), d.Mode, DisruptionBudgetManaged, DisruptionBudgetDisabled)
-}

@@ -5,7 +5,8 @@
 //
 // The operator implements every field. Defaults are in the schema, so
 // `kubectl get -o yaml` shows the values in effect. The schema validates with
-// CEL, and [RaftCluster.Validate] repeats its rules.
+// CEL. [RaftCluster.Validate] adds what CEL can't check, and repeats the few rules
+// that protect the quorum and the data.
 //
 // The package imports only Kubernetes types, so a program can read and write
 // RaftClusters without depending on a controller. The operator and the

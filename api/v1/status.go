@@ -72,8 +72,7 @@ type RaftClusterStatus struct {
 	// +kubebuilder:validation:MaxLength=260
 	SinglePointOfFailure string `json:"singlePointOfFailure,omitempty"`
 
-	// store holds the store's settings as last reported. It is absent if the
-	// members' version doesn't report them.
+	// store holds the store's settings as last reported.
 	// +optional
 	Store *StoreStatus `json:"store,omitempty"`
 

@@ -1,10 +1,7 @@
 package v1
 
 import (
-	"slices"
-
 	"k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
 // StoreSpec holds the store's replicated settings. The operator enforces the
@@ -23,10 +20,9 @@ type StoreSpec struct {
 	// +nullable
 	History HistorySpec `json:"history,omitzero"`
 
-	// featureLevel raises the store to this level once every member supports it.
-	// The level never falls: a lower value has no effect. After a raise, releases
-	// that lack the level can no longer run the store. The manual's page on upgrades
-	// lists what each level adds.
+	// featureLevel raises the store to this level once every member supports it. The level
+	// never falls, so a lower value has no effect. After a raise, releases that lack the
+	// level can no longer run the store. The manual's page on upgrades lists the levels.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
@@ -70,9 +66,8 @@ type HistorySpec struct {
 
 	// versions is how many of each key's last writes can still be read and reverted
 	// after their revisions are pruned. They take at most half of a full history. With 0, the
-	// store forgets them. It needs feature level 9. Until it is set, the store keeps 3,
-	// or 0 while ageSeconds is below 7 days. Raising a store to level 9 sets 0 if
-	// ageSeconds or revisions differs from its default.
+	// store forgets them. Until it is set, a new store keeps 3, or 0 while ageSeconds is
+	// below 7 days. status.store.history.versions shows the value in effect.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=10
@@ -111,22 +106,4 @@ type HistoryStatus struct {
 	// versions is how many of each key's last writes outlive pruning. It is absent if none do.
 	// +optional
 	Versions int64 `json:"versions,omitempty"`
-}
-
-func (s *StoreSpec) validate(path *field.Path) field.ErrorList {
-	return slices.Concat(
-		validateStoreSize(path.Child("quota"), s.Quota),
-		validateStoreSize(path.Child("history", "size"), s.History.Size),
-		withinIfSet(path.Child("history", "ageSeconds"), s.History.AgeSeconds, 1, 315360000),
-		withinIfSet(path.Child("history", "revisions"), s.History.Revisions, 1, 10000000),
-		withinIfSet(path.Child("history", "versions"), s.History.Versions, 0, 10),
-		withinIfSet(path.Child("featureLevel"), s.FeatureLevel, 1, 65535),
-	)
-}
-
-func validateStoreSize(path *field.Path, size *resource.Quantity) field.ErrorList {
-	if size != nil && (size.CmpInt64(1<<20) < 0 || size.CmpInt64(64<<30) > 0) {
-		return field.ErrorList{field.Invalid(path, size.String(), "must be from 1Mi to 64Gi")}
-	}
-	return nil
 }

@@ -19,7 +19,7 @@ import (
 // envNodeImage names the environment variable that sets the default of --node-image.
 const envNodeImage = "CONCLAVE_NODE_IMAGE"
 
-// envFinalizerRole is the default of --finalizer-role. The chart sets it, because older images refuse the flag.
+// envFinalizerRole names the environment variable that sets the default of --finalizer-role.
 const envFinalizerRole = "CONCLAVE_FINALIZER_ROLE"
 
 // listAdvice says how to give several values to the flags that take a list.

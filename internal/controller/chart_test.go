@@ -284,7 +284,7 @@ func TestChartMakesNamesOfAnyRelease(t *testing.T) {
 			"Service is " + service.Name: len(
 				validation.IsDNS1035Label(service.Name)) > 0,
 			"the test's RaftCluster is " +
-				test.Name: len(validation.IsDNS1035Label(test.Name)) > 0 || len(test.Name) > v1.MaxNameLength,
+				test.Name: len(validation.IsDNS1035Label(test.Name)) > 0 || len(test.Name) > 45,
 			"the test's namespace is " + test.Namespace: test.Namespace != "123",
 			"its Role is in " + documents[rbacv1.Role](t, rendered, "Role")[0].Namespace: documents[rbacv1.Role](t,
 				rendered, "Role")[0].Namespace != "123",

@@ -127,7 +127,7 @@ func (c *contactWatchers) find(key types.NamespacedName) *clusterWatcher {
 }
 
 // setFallback gives the watcher the contacts that a reconcile has derived from the leader's status. The watcher
-// uses them while no long poll works, as with a leader of 0.5.0 or older.
+// uses them while no long poll works.
 func (c *contactWatchers) setFallback(key types.NamespacedName, contacts admin.Contacts) {
 	if watcher := c.find(key); watcher != nil {
 		watcher.SetFallback(contacts)

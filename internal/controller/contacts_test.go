@@ -26,6 +26,9 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
+// pollsFail is the version of a fake member that answers status requests, but no long poll.
+const pollsFail = "polls-fail"
+
 // contacts returns the current contacts of the member at baseURL.
 func (f *fakeMembers) contacts(baseURL string) (admin.Contacts, error) {
 	f.mu.Lock()
@@ -33,8 +36,8 @@ func (f *fakeMembers) contacts(baseURL string) (admin.Contacts, error) {
 	switch status := f.statuses[baseURL]; {
 	case status == nil:
 		return admin.Contacts{}, fmt.Errorf("%s: connection refused", baseURL)
-	case status.Version == "0.5.0":
-		return admin.Contacts{}, &admin.Problem{Status: http.StatusNotFound, Code: "not_found"}
+	case status.Version == pollsFail:
+		return admin.Contacts{}, fmt.Errorf("%s: connection reset", baseURL)
 	default:
 		return admin.ContactsOf(status), nil
 	}
@@ -112,11 +115,11 @@ func TestServiceExcludesVanishedLeader(t *testing.T) {
 	c.awaitCondition(v1.ConditionReady, metav1.ConditionTrue, v1.ReasonAllGood)
 }
 
-func TestServiceFollowsLeaderOfOldRelease(t *testing.T) {
+func TestServiceFollowsStatusWhileLongPollsFail(t *testing.T) {
 	tier.Long(t)
 	c := apiServer(t).ready(t)
 	leader := c.reportOf(0)
-	leader.Version = "0.5.0"
+	leader.Version = pollsFail
 	c.members.set(c.url(0), leader)
 	c.setSilence(0, 2, 3*time.Second)
 	c.awaitService("cfg-0 cfg-1")

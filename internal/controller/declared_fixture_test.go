@@ -23,6 +23,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness"
@@ -78,7 +79,7 @@ func (f *storeFixture) startNode(token string) {
 	f.must(err)
 	harness.Until(f.t, "the store's setup", func() bool {
 		status, err := f.ops.Status(f.t.Context())
-		return err == nil && status.Ready && status.Store.FeatureLevel > 1
+		return err == nil && status.Ready && status.Store.FeatureLevel >= feature.MinLevel
 	})
 }
 

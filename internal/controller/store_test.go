@@ -65,17 +65,17 @@ func TestSpecStoreOnAnAPIServer(t *testing.T) {
 		c.must(c.admin.Patch(t.Context(), c.resource(),
 			client.RawPatch("application/merge-patch+json", []byte(`{"spec":{"store":`+store+`}}`))))
 	}
-	set(`{"history":{"size":"16Mi"},"featureLevel":3}`)
+	set(`{"history":{"size":"16Mi"},"featureLevel":11}`)
 	refused := c.awaitCondition(v1.ConditionStoreConfigured, metav1.ConditionFalse, v1.ReasonSettingsRefused)
 	if !strings.Contains(refused.Message, "cfg-2 is too old") {
 		t.Errorf("message: %s", refused.Message)
 	}
 	c.awaitEvent(v1.ReasonSettingsRefused)
-	set(`{"featureLevel":2}`)
+	set(`{"featureLevel":10}`)
 	c.awaitCondition(v1.ConditionReady, metav1.ConditionTrue, v1.ReasonAllGood)
 	got, err := json.Marshal(c.resource().Status.Store)
 	c.must(err)
-	if want := `{"quota":"64Mi","history":{"size":"16Mi","ageSeconds":60,"revisions":100},"featureLevel":2}`; string(got) != want {
+	if want := `{"quota":"64Mi","history":{"size":"16Mi","ageSeconds":60,"revisions":100},"featureLevel":10}`; string(got) != want {
 		t.Errorf("status.store is %s, want %s", got, want)
 	}
 }

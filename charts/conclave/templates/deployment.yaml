@@ -46,7 +46,6 @@ spec:
             {{- if .Values.rbac.restartWorkloads }}
             - --restart-workloads
             {{- end }}
-            {{- /* The default is omitted, so that the chart still starts an older image. */}}
             {{- $maxUpgrades := dig "maxConcurrent" 1 (.Values.upgrade | default dict) | int }}
             {{- if ne $maxUpgrades 1 }}
             - "--max-concurrent-upgrades={{ $maxUpgrades }}"

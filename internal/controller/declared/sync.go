@@ -160,11 +160,7 @@ func refusalCause(err error) string {
 	if transient || failure.Status == http.StatusUnauthorized {
 		return ""
 	}
-	cause := cmp.Or(failure.Detail, failure.Title)
-	if failure.Code == client.CodeFeatureLevel {
-		cause += "; set spec.store.featureLevel"
-	}
-	return cause
+	return cmp.Or(failure.Detail, failure.Title)
 }
 
 func (r *run) refuse(field plan.Field, cause string) {

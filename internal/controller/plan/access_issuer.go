@@ -247,10 +247,8 @@ func explainIdentity(o *Observed, plan Plan) explanation {
 	}
 	for _, member := range members {
 		switch {
-		// A release without access control reports no Access.
 		case member.Access == nil:
-			return explainf(v1.ReasonIdentityUnsupported, "%s runs version %q, which verifies no tokens. Upgrade spec.image",
-				member.Name, member.Version)
+			return explainf(v1.ReasonIdentityUnknown, "%s doesn't report its signing keys", member.Name)
 		case member.Access.IdentityError != "":
 			return explainf(v1.ReasonKeysPending, "%s can't use Secret %s: %s", member.Name, secret, member.Access.IdentityError)
 		case !ring.isLoadedBy(member.Access):

@@ -93,7 +93,7 @@ func TestWithdrawnKeysAndIssuersExpireAcrossOperatorRestarts(t *testing.T) {
 
 func TestAnUnknownKeyTriggersARateLimitedRead(t *testing.T) {
 	w := identityWorld(t)
-	access := w.upgrade(3)
+	access := w.reportAccess()
 	for _, c := range []struct {
 		readAgo, unknownAgo time.Duration
 		want                bool
@@ -107,7 +107,7 @@ func TestAnUnknownKeyTriggersARateLimitedRead(t *testing.T) {
 
 func TestIdentityReadyFollowsTheMembersKeys(t *testing.T) {
 	w := identityWorld(t)
-	access := w.upgrade(3)
+	access := w.reportAccess()
 	w.publish("")
 	w.expectCondition(v1.ConditionIdentityReady, "False", v1.ReasonKeysUnavailable)
 	w.expectCondition(v1.ConditionReady, "True", v1.ReasonAllGood)

@@ -10,11 +10,11 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 )
 
-// upgrade makes all members report access control, and returns their shared report.
-func (w *world) upgrade(level uint64) *admin.Access {
-	access := &admin.Access{DefaultMode: "open"}
+// reportAccess makes all members report an open store, and returns their shared report.
+func (w *world) reportAccess() *admin.Access {
+	access, store := &admin.Access{DefaultMode: "open"}, fixture.Store()
 	for _, report := range w.Reports {
-		report.Status.Access, report.Status.Store = access, &admin.Store{FeatureLevel: level}
+		report.Status.Access, report.Status.Store = access, store
 	}
 	return access
 }
@@ -30,19 +30,14 @@ func (w *world) expectSetting(name, want string) {
 
 func TestExistingClusterGetsMinimumModeThroughStore(t *testing.T) {
 	w := settledWorld(t, 3)
+	w.reportAccess()
 	w.expectCondition(v1.ConditionAccessGuarded, "False", v1.ReasonAccessOpen)
-	w.upgrade(3)
 	w.Cluster.Spec.Access = &v1.AccessSpec{Mode: ptr.To(v1.AccessEnforced)}
 	w.expectMessage(v1.ConditionAccessGuarded, "waits for the rollout")
-	w.run() // The new pods report no access control.
+	w.run()
 	w.expectSetting("initial-access-mode", "")
-	w.expectCondition(v1.ConditionAccessGuarded, "False", v1.ReasonAccessUnsupported)
-	w.expectCondition(v1.ConditionIdentityReady, "False", v1.ReasonIdentityUnsupported)
-	w.upgrade(2)
-	w.expectCondition(v1.ConditionAccessGuarded, "False", v1.ReasonFeatureLevelTooLow)
-	w.expectCondition(v1.ConditionReady, "True", v1.ReasonAllGood)
 
-	access, want := w.upgrade(3), admin.StoreChange{AccessMode: "enforced"}
+	access, want := w.reportAccess(), admin.StoreChange{AccessMode: "enforced"}
 	w.AccessFailure = StoreFailure{Change: want, Refusal: "disk full", At: w.Now}
 	w.expectCondition(v1.ConditionAccessGuarded, "False", v1.ReasonAccessRefused)
 	if step := w.plan().Step; step != nil {
@@ -83,7 +78,7 @@ func TestANewClusterEnforcesFromItsFirstStart(t *testing.T) {
 
 func TestAccessGuardedReportsTheWeakestMode(t *testing.T) {
 	w := settledWorld(t, 1)
-	access := w.upgrade(3)
+	access := w.reportAccess()
 	access.DefaultMode = "report"
 	w.expectCondition(v1.ConditionAccessGuarded, "False", v1.ReasonAccessReported)
 	access.DefaultMode, access.ReportNamespaces = "enforced", []string{"pay"}

@@ -22,7 +22,7 @@ func (w *world) identityFile() (file admin.IdentityFile) {
 
 func TestEachKeySignsOnlyForItsIssuer(t *testing.T) {
 	w := identityWorld(t)
-	w.Issuer.Secret = &corev1.Secret{Data: map[string][]byte{ // As 0.2.0 wrote it.
+	w.Issuer.Secret = &corev1.Secret{Data: map[string][]byte{ // A stored Secret without key IDs.
 		resources.IdentityFileKey: []byte(`{"audience": "a", "issuers": [{"name": "A"}], "keys": [{"kid": "k0"}, {"kid": "k1"}]}`),
 	}}
 	for _, step := range []struct {
@@ -52,7 +52,7 @@ func TestEachKeySignsOnlyForItsIssuer(t *testing.T) {
 func TestIdentityReadyFollowsTheMembersProvider(t *testing.T) {
 	const ready = v1.ConditionIdentityReady
 	w := identityWorld(t)
-	access := w.upgrade(3)
+	access := w.reportAccess()
 	access.KeyIDs = []string{"k1"}
 	spec := &v1.OIDCSpec{Issuer: "https://login.test", ClientID: "conclave"}
 	expect := func(reason, message string, stalePods int) {
@@ -67,10 +67,6 @@ func TestIdentityReadyFollowsTheMembersProvider(t *testing.T) {
 		}
 	}
 	w.Cluster.Spec.Access.OIDC = spec
-	expect(v1.ReasonIdentityUnsupported, `--type merge -p '{"spec":{"access":{"oidc":null}}}'`, 0)
-	for _, report := range w.Reports {
-		report.Status.Store.MaxFeatureLevel = 5
-	}
 	expect(v1.ReasonKeysPending, "hasn't loaded", 3)
 	access.SignIn = &admin.SignInStatus{Digest: w.identityFile().OIDC.Digest()}
 	expect(v1.ReasonKeysPending, "is fetching", 0)

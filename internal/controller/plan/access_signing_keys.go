@@ -84,8 +84,7 @@ func readKeyring(secret *corev1.Secret) keyring {
 	ring.issuers = file.Issuers
 	ring.keys = keysByID(file.Keys)
 	ring.provider = file.OIDC
-	// A Secret from 0.2.0 doesn't say which key belongs to which issuer, so every key counts for
-	// every issuer.
+	// A stored Secret may not say which key belongs to which issuer. Every key then counts for every issuer.
 	if !slices.ContainsFunc(ring.issuers, func(issuer admin.Issuer) bool { return len(issuer.KeyIDs) > 0 }) {
 		for i := range ring.issuers {
 			ring.issuers[i].KeyIDs = sortedNames(ring.keys)

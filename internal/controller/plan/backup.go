@@ -55,10 +55,7 @@ func BackupChange(o *Observed, plan Plan) JobChange {
 
 // mayCreateCronJob reports whether the cluster is ready for its first backup.
 func mayCreateCronJob(o *Observed, plan Plan) bool {
-	if leader := plan.view.leader; leader == nil || leader.Access == nil {
-		return false // The leader's release must have backups, which came with access control.
-	}
-	if !plan.update.done {
+	if plan.view.leader == nil || !plan.update.done {
 		return false // Members accept the Job's token only after the rolling update that mounts it.
 	}
 	// If spec.backup is removed later, only status.backup makes the operator look for the CronJob and delete it.
@@ -83,8 +80,8 @@ func backupStatus(o *Observed) *v1.BackupStatus {
 }
 
 // backupsCurrent derives [v1.ConditionBackupsCurrent].
-func backupsCurrent(o *Observed, plan Plan) metav1.Condition {
-	why := backupBlocker(o, plan)
+func backupsCurrent(o *Observed) metav1.Condition {
+	why := backupBlocker(o)
 	if why.Reason == "" {
 		why = explainBackups(o)
 	}
@@ -95,11 +92,11 @@ func backupsCurrent(o *Observed, plan Plan) metav1.Condition {
 }
 
 // backupBlocker explains why no CronJob takes the backups that the spec asks for, or returns the zero value.
-func backupBlocker(o *Observed, plan Plan) explanation {
+func backupBlocker(o *Observed) explanation {
 	live, foreign := o.cronJob()
 	name := resources.Backup.Name(o.Cluster.Name)
 	schedule := o.Cluster.Spec.Backup.Schedule
-	switch leader := plan.view.leader; {
+	switch {
 	case o.Backups.Error != "":
 		return explainf(v1.ReasonBackupNotScheduled, "the operator can't maintain CronJob %s: %s", name, o.Backups.Error)
 	case foreign:
@@ -107,9 +104,6 @@ func backupBlocker(o *Observed, plan Plan) explanation {
 	case nextRun(schedule, o.Now).IsZero():
 		return explainf(v1.ReasonBackupNotScheduled, "spec.backup.schedule %q never runs. Use a schedule such as \"17 3 * * *\"",
 			schedule)
-	case leader != nil && leader.Access == nil && plan.update.done: // One version added both backups and access control.
-		return explainf(v1.ReasonBackupNotScheduled, "the leader runs version %q, which has no backups. Upgrade spec.image",
-			leader.Version)
 	case o.Backups.Missing != "":
 		return explainf(v1.ReasonBackupFailed, "no backup can start: %s", o.Backups.Missing)
 	case live == nil:

@@ -22,7 +22,7 @@ func backupWorld(t *testing.T) *world {
 	w.expectCondition(v1.ConditionBackupsCurrent, "False", v1.ReasonBackupPending)
 	w.run()
 	w.expectMessage(v1.ConditionBackupsCurrent, "Upgrade spec.image")
-	w.upgrade(1)
+	w.reportAccess()
 	cron := BackupChange(w.Observed, w.plan()).Apply
 	cron.SetCreationTimestamp(metav1.NewTime(w.Now))
 	w.apply(cron)

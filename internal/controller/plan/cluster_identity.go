@@ -161,8 +161,8 @@ func recordedAnnotation(o *Observed, annotation string) (value string) {
 // writes both only after the first leader.
 func wasBootstrapped(o *Observed) bool {
 	for _, object := range ownedConfigMapAndSet(o) {
-		// A pending restore sets AnnotationBootstrapped before there is a leader, so that an older operator
-		// forms no empty cluster. The annotation proves nothing in that case.
+		// A pending restore sets AnnotationBootstrapped before there is a leader, because its member must not
+		// form an empty cluster. The annotation proves nothing in that case.
 		annotations := object.GetAnnotations()
 		if annotations[v1.AnnotationBootstrapped] == "true" &&
 			annotations[v1.AnnotationRestore] != string(resources.RestorePending) {

@@ -27,9 +27,6 @@ func explainSync(o *Observed, plan Plan) explanation {
 		return explainProblems(result.Problems)
 	case leader == nil:
 		return explainf(v1.ReasonSettingsUnknown, "the declared rules and namespaces wait for a leader")
-	case leader.Access == nil:
-		return explainf(v1.ReasonSettingsUnsupported, "the leader %s runs version %q, which has no access control: upgrade spec.image",
-			leader.Name, leader.Version)
 	case o.Sync.Failed():
 		return explainf(v1.ReasonSettingsPending, "the operator retries the declared rules and namespaces at the leader's client port: %s",
 			o.Sync.failure)

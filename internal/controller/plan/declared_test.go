@@ -26,7 +26,7 @@ func ruleHoldWorld(t *testing.T, restored bool) (*world, *admin.Access) {
 	member := w.Reports["cfg-0"].Status
 	member.ClusterID, member.HoldsReaders = fixture.ClusterID, true
 	w.elect()
-	access := w.upgrade(8)
+	access := w.reportAccess()
 	access.MinimumMode, access.KeyIDs = "enforced", []string{"a"}
 	w.ConfigSets.Listed = true
 	return w, access

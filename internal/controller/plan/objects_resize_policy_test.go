@@ -12,7 +12,7 @@ func TestResizePolicyArrivesOnlyWithARestartThatIsDueAnyway(t *testing.T) {
 		t.Fatal("a new cluster lacks the resize policy")
 	}
 	in := w.plan().input
-	in.RestartOnResize = false // as 0.2.0 built it
+	in.RestartOnResize = false
 	old := resources.StatefulSet(in)
 	setAppliedHash(old)
 	w.apply(old)

@@ -11,8 +11,8 @@ import (
 )
 
 // participationLagEntries is how far a healthy member's match index may lag behind the leader's
-// commit index, if its staleness is unknown: it runs 0.5.0 or older, has just started, or doesn't
-// respond to the operator. Some lag is normal on a busy leader.
+// commit index, if its staleness is unknown: it has just started, or doesn't respond to the
+// operator. Some lag is normal on a busy leader.
 const participationLagEntries = 1000
 
 // Values of fields in admin.Status.

@@ -48,8 +48,8 @@ func TestLagIsMeasuredInTime(t *testing.T) {
 	}{
 		"stale in a quiet store":  {new(int64(9000)), true, 1, "cfg-2"},
 		"current in a busy store": {new(int64(300)), false, 4000, "cfg-0 cfg-1 cfg-2"},
-		"0.5.0, close behind":     {nil, false, 1000, "cfg-0 cfg-1 cfg-2"},
-		"0.5.0, far behind":       {nil, false, 1001, "cfg-2"},
+		"unknown, close behind":   {nil, false, 1000, "cfg-0 cfg-1 cfg-2"},
+		"unknown, far behind":     {nil, false, 1001, "cfg-2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := settledWorld(t, 3)

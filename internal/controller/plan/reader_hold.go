@@ -19,9 +19,8 @@ import (
 // rules. So the members of a restored cluster, and of a new one with declared rules, hold back readers from their
 // start. The operator first writes the rules, and then the ConfigSets write their values.
 //
-// The hold ends once every ConfigSet has caught up, or once any member serves readers anyway: after its own
-// time limit, or because its version can't hold them back. The operator then tells the other members to
-// serve readers too.
+// The hold ends once every ConfigSet has caught up, or once any member reaches its own time limit and serves
+// readers anyway. The operator then tells the other members to serve readers too.
 
 const (
 	// maxNamed bounds the names in a message's list.

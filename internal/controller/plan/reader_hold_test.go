@@ -82,7 +82,7 @@ func TestReadersWaitWhileConfigSetsCanNotBeListed(t *testing.T) {
 func TestRestoreEndsWhenOneMemberReleasesReaders(t *testing.T) {
 	w := holdingWorld(t, observedSet("lost", v1.ReasonSynced))
 	w.expectHold(true, "pay/db")
-	w.Reports["cfg-0"].Status.HoldsReaders = false // Its minute has passed, or it runs 0.2.0.
+	w.Reports["cfg-0"].Status.HoldsReaders = false // Its minute has passed.
 	if events := w.plan().HoldEvents(w.Observed); len(events) != 1 || !strings.Contains(events[0].Message, "pay/db") {
 		t.Errorf("the events are %+v", events)
 	}

@@ -39,8 +39,6 @@ func recoveryBlocker(o *Observed, id identity, view raftView) string {
 	// A parked member has quarantined itself, and serves nothing.
 	case status.Parked != "":
 		return "it is parked, and its data may be wrong: " + status.Parked
-	case !reportsLastTerm(status):
-		return fmt.Sprintf("it runs version %q, which doesn't report the term of its last entry and doesn't support this recovery", status.Version)
 	}
 	if keyProblem := checkEncryptionKeys(o, name); keyProblem.Reason != "" {
 		return "it must restart, but " + keyProblem.Message
@@ -51,15 +49,12 @@ func recoveryBlocker(o *Observed, id identity, view raftView) string {
 	return oldVotersBlocker(o, id, status)
 }
 
-// newerLogBlocker names a running member whose log is or may be newer than the survivor's, or returns "".
+// newerLogBlocker names a running member whose log is newer than the survivor's, or returns "".
 func newerLogBlocker(o *Observed, id identity, survivor *admin.Status) string {
 	for _, other := range survivorCandidates(o, id.clusterID) {
 		switch {
 		case other.Faulty || other.Parked != "":
 			continue // It can't be the survivor, so its log doesn't count.
-		case !reportsLastTerm(other):
-			return fmt.Sprintf("%s runs version %q, which doesn't report the term of its last entry, so its log may be newer",
-				other.Name, other.Version)
 		case compareLogs(other, survivor) > 0:
 			return fmt.Sprintf("%s has a newer log, up to entry %d of term %d. Choose it as the survivor",
 				other.Name, other.LastIndex, other.LastTerm)
@@ -133,11 +128,6 @@ func isInOwnMembership(status *admin.Status) bool {
 		return member.MemberID == status.MemberID
 	})
 }
-
-// reportsLastTerm reports whether a member's status has the term of its last entry. Older versions
-// omit it, and can't recover at startup either. Entry 1 always has term 0, so a log that ends there
-// passes.
-func reportsLastTerm(status *admin.Status) bool { return status.LastTerm > 0 || status.LastIndex <= 1 }
 
 // compareLogs compares two members' logs as an election does: by the last entry's term, then by its
 // index.

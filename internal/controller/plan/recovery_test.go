@@ -87,12 +87,6 @@ func TestRecoveryBlockers(t *testing.T) {
 			r.parked = "cfg-1"
 			return r
 		}, "its state differs"},
-		"it isn't told which of two holds more": {func(t *testing.T) *recoveryWorld {
-			r := lostQuorum(t, 5, "cfg-2")
-			r.ask("cfg-1")
-			r.untold = true
-			return r
-		}, "doesn't report the term of its last entry"},
 		"another one holds more": {func(t *testing.T) *recoveryWorld {
 			r := lostQuorum(t, 5, "cfg-2")
 			r.ask("cfg-1")

@@ -35,10 +35,8 @@ type recoveryWorld struct {
 	members map[string][]admin.Member
 	// away are the pods whose program doesn't run.
 	away map[string]bool
-	// parked is the member whose state differs, and untold is set where no member tells
-	// the term of its last entry, as earlier versions don't.
+	// parked is the member whose state differs.
 	parked string
-	untold bool
 }
 
 // lostQuorum returns a settled cluster that has lost all volumes except those of member 1 and of stay.
@@ -151,9 +149,6 @@ func (r *recoveryWorld) run(name, file string, claim types.UID) *admin.Status {
 			at.intact = at.intact || (len(r.members[at.cluster]) > 0 && at.cluster != fixture.ClusterID)
 			status.State, status.Role, status.LastIndex, status.LastTerm = admin.StateRunning, "Follower", 100, 4
 			status.Members = r.members[at.cluster]
-			if r.untold {
-				status.LastTerm = 0
-			}
 			if r.parked == name {
 				status.Parked = "its state differs from that of the majority"
 			}

@@ -12,8 +12,7 @@ import (
 // backup. Once that member leads, the cluster exists and scales out as usual. The
 // Job's outcome decides nothing, because its last reply may be lost.
 //
-// The restore is recorded before any pod exists, so neither a removed field nor an old image can produce an empty
-// store.
+// The restore is recorded before any pod exists, so a removed field can't produce an empty store.
 
 // FromBackup reports whether the cluster starts, or started, from a backup. spec.bootstrap.restore decides that
 // only for a new cluster, which has no ConfigMap or StatefulSet and never had a leader. From then on, an
@@ -84,10 +83,6 @@ func explainRestore(o *Observed, plan Plan) explanation {
 	case checkEncryptionKeys(o).Reason != "":
 		return explainf(v1.ReasonRestoreFailed, "%s can't start without the keys of spec.encryption. A new key will do, because it doesn't encrypt the backup. %s",
 			member, checkEncryptionKeys(o).Message)
-	// Only an image that the user chose can be too old for restores.
-	case problem.Reason == v1.ReasonCrashLooping && o.Cluster.Spec.Image.Reference != "":
-		return explainf(v1.ReasonRestoreFailed, "%s can't start, so it can't accept a backup: %s. Check that spec.image is 0.2.0 or later",
-			member, problem.Message)
 	case lastingProblems[problem.Reason]:
 		return explainf(v1.ReasonRestoreFailed, "%s can't start, so it can't accept a backup: %s", member, problem.Message)
 	case len(o.Restore.Jobs) == 0 || RestoreChange(o, plan).Delete != nil:

@@ -76,7 +76,7 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 		conditions = append(conditions, debounce(identityReady(o, plan)))
 	}
 	if o.Cluster.Spec.Backup != nil {
-		conditions = append(conditions, backupsCurrent(o, plan))
+		conditions = append(conditions, backupsCurrent(o))
 	}
 	if o.Cluster.Spec.Encryption != nil {
 		conditions = append(conditions, encryptionCurrent(o, plan))

@@ -9,7 +9,6 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
@@ -20,28 +19,22 @@ func (w *world) useKey(key string) {
 	}
 }
 
-// askForEncryption adds the field and its Secret to a cluster whose members know a feature level.
-func (w *world) askForEncryption(level uint64) {
+// askForEncryption adds the field and its Secret to a running cluster.
+func (w *world) askForEncryption() {
 	w.Cluster.Status = Status(w.Observed, w.plan())
 	w.Cluster.Spec.Encryption, w.KeySecret =
 		&v1.EncryptionSpec{SecretName: "keys"}, KeySecret{Fingerprints: []string{"old"}}
-	for _, report := range w.Reports {
-		report.Status.Store = fixture.Store()
-		report.Status.Store.MaxFeatureLevel = level
-	}
 }
 
 func TestEncryptionStartsOnlyWhenEveryPodCanStartWithTheKey(t *testing.T) {
 	for message, disturb := range map[string]func(*world){
-		"to 0.3.0 or later":  func(w *world) { w.Reports["cfg-2"].Status.Store.MaxFeatureLevel = 4 },
-		"cfg-1 runs version": func(w *world) { w.Reports["cfg-1"].Status.Store = nil },
-		"cfg-2 doesn't":      func(w *world) { delete(w.Reports, "cfg-2") },
-		"Secret keys":        func(w *world) { w.KeySecret = KeySecret{Problem: "it doesn't exist"} },
-		"MembersUpdated":     func(w *world) { w.Cluster.Spec.Image.Reference = "example.test/conclave:0.2.0" },
-		"Paused":             func(w *world) { w.Cluster.Spec.ReconcilePolicy = v1.ReconcilePaused },
+		"cfg-2 doesn't":  func(w *world) { delete(w.Reports, "cfg-2") },
+		"Secret keys":    func(w *world) { w.KeySecret = KeySecret{Problem: "it doesn't exist"} },
+		"MembersUpdated": func(w *world) { w.Cluster.Spec.Image.Reference = oldImage },
+		"Paused":         func(w *world) { w.Cluster.Spec.ReconcilePolicy = v1.ReconcilePaused },
 	} {
 		w := settledWorld(t, 3)
-		w.askForEncryption(5)
+		w.askForEncryption()
 		disturb(w)
 		w.expectMessage(v1.ConditionEncryptionCurrent, message,
 			`kubectl -n prod patch raftcluster cfg --type merge -p '{"spec":{"encryption":null}}'`)
@@ -104,7 +97,7 @@ func TestARecoveryRestartsNoSurvivorThatHoldsTheLastCopyOfAKey(t *testing.T) {
 func TestEncryptionCurrentSaysWhenAnOldKeyMayGo(t *testing.T) {
 	const current = v1.ConditionEncryptionCurrent
 	w := settledWorld(t, 3)
-	w.askForEncryption(5)
+	w.askForEncryption()
 	w.expectCondition(current, "False", v1.ReasonEncryptionPending)
 	w.run()
 	for name, pod := range w.Pods {
@@ -162,7 +155,7 @@ func TestAClusterWhoseMembersCouldNotStartAgainIsNotReadyAndAllowsNoEviction(t *
 		v1.ReasonEncryptionKeyMissing: {Fingerprints: []string{"new"}},
 	} {
 		w := settledWorld(t, 3)
-		w.askForEncryption(5)
+		w.askForEncryption()
 		w.run()
 		w.useKey("old")
 		good := w.KeySecret

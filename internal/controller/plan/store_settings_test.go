@@ -27,16 +27,17 @@ func TestSpecStoreChangesOnlyItsFieldsAndRestartsNothing(t *testing.T) {
 	}{
 		"empty, with a newer level known": {},
 		"already in effect": {
-			spec: v1.StoreSpec{History: v1.HistorySpec{Size: fixture.Quantity("32Mi")}, FeatureLevel: ptr.To[int64](1)},
+			spec: v1.StoreSpec{History: v1.HistorySpec{Size: fixture.Quantity("32Mi")}, FeatureLevel: ptr.To[int64](9)},
 		},
-		"quota": {v1.StoreSpec{Quota: fixture.Quantity("64Mi")}, []string{"quota to 64Mi"}},
+		"a level below the store's": {spec: v1.StoreSpec{FeatureLevel: ptr.To[int64](5)}},
+		"quota":                     {v1.StoreSpec{Quota: fixture.Quantity("64Mi")}, []string{"quota to 64Mi"}},
 		"history": {v1.StoreSpec{
 			History: v1.HistorySpec{Size: fixture.Quantity("1Mi"), AgeSeconds: ptr.To[int64](5), Revisions: ptr.To[int64](7)},
 		},
 			[]string{"history.size to 1Mi, history.ageSeconds to 5, history.revisions to 7"}},
 		"level last": {
-			v1.StoreSpec{Quota: fixture.Quantity("8Mi"), FeatureLevel: ptr.To[int64](2)},
-			[]string{"quota to 8Mi", "featureLevel to 2"},
+			v1.StoreSpec{Quota: fixture.Quantity("8Mi"), FeatureLevel: ptr.To[int64](10)},
+			[]string{"quota to 8Mi", "featureLevel to 10"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -58,9 +59,7 @@ func TestFeatureLevelIsNotSent(t *testing.T) {
 		status metav1.ConditionStatus
 		reason string
 	}{
-		"to lower it": {func(_ *world, store *admin.Store) { store.FeatureLevel = 3 }, "True", v1.ReasonSettingsApplied},
-		"to an old leader": {func(w *world, _ *admin.Store) { w.Reports["cfg-0"].Status.Store = nil },
-			"False", v1.ReasonSettingsUnsupported},
+		"to lower it": {func(_ *world, store *admin.Store) { store.FeatureLevel = 11 }, "True", v1.ReasonSettingsApplied},
 		"without a leader": {func(w *world, _ *admin.Store) { w.isolate("cfg-1", "cfg-2") },
 			"Unknown", v1.ReasonSettingsUnknown},
 		"during a rollout": {func(w *world, _ *admin.Store) { w.StatefulSet().Generation++ },
@@ -70,7 +69,7 @@ func TestFeatureLevelIsNotSent(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, store := storeWorld(t)
-			w.Cluster.Spec.Store.FeatureLevel = ptr.To[int64](2)
+			w.Cluster.Spec.Store.FeatureLevel = ptr.To[int64](10)
 			test.change(w, store)
 			w.run()
 			w.expectSteps()
@@ -81,12 +80,12 @@ func TestFeatureLevelIsNotSent(t *testing.T) {
 
 func TestRefusedLevelIsRetriedAndDelaysNoOtherSetting(t *testing.T) {
 	w, _ := storeWorld(t)
-	w.Cluster.Spec.Store = v1.StoreSpec{Quota: fixture.Quantity("8Mi"), FeatureLevel: ptr.To[int64](2)}
-	w.StoreFailure = StoreFailure{admin.StoreChange{FeatureLevel: 2}, "cfg-2 is too old", w.Now}
+	w.Cluster.Spec.Store = v1.StoreSpec{Quota: fixture.Quantity("8Mi"), FeatureLevel: ptr.To[int64](10)}
+	w.StoreFailure = StoreFailure{admin.StoreChange{FeatureLevel: 10}, "cfg-2 is too old", w.Now}
 	w.run()
 	w.expectSteps("quota to 8Mi")
-	w.expectMessage(v1.ConditionStoreConfigured, "featureLevel to 2", "cfg-2 is too old")
+	w.expectMessage(v1.ConditionStoreConfigured, "featureLevel to 10", "cfg-2 is too old")
 	w.Now = w.Now.Add(storeRetryAfter)
 	w.run()
-	w.expectSteps("quota to 8Mi", "featureLevel to 2")
+	w.expectSteps("quota to 8Mi", "featureLevel to 10")
 }

@@ -9,9 +9,8 @@ import (
 
 func TestNextStoreChangeSetsVersions(t *testing.T) {
 	versions := func(n int64) v1.StoreSpec { return v1.StoreSpec{History: v1.HistorySpec{Versions: &n}} }
-	withAge, withLevel := versions(3), versions(3)
+	withAge := versions(3)
 	withAge.History.AgeSeconds = new(int64(60))
-	withLevel.FeatureLevel = new(int64(9))
 	byDefault := admin.Store{FeatureLevel: 9, HistoryVersions: 3}
 	for name, c := range map[string]struct {
 		spec  v1.StoreSpec
@@ -21,20 +20,12 @@ func TestNextStoreChangeSetsVersions(t *testing.T) {
 		"omitted":            {v1.StoreSpec{}, byDefault, ""},
 		"zero":               {versions(0), byDefault, "history.versions to 0"},
 		"zero, in effect":    {versions(0), admin.Store{FeatureLevel: 9, HistoryVersionsSet: true}, ""},
-		"zero, below 9":      {versions(0), admin.Store{FeatureLevel: 8}, ""},
 		"equals the default": {versions(3), byDefault, "history.versions to 3"},
 		"with a shorter age": {withAge, byDefault, "history.ageSeconds to 60, history.versions to 3"},
-		"after the level":    {withLevel, admin.Store{FeatureLevel: 8}, "featureLevel to 9"},
+		"after the level":    {versions(3), admin.Store{FeatureLevel: 8}, "featureLevel to 9"},
 	} {
 		if got := describeStoreChange(nextStoreChange(c.spec, &c.store)); got != c.want {
 			t.Errorf("%s: nextStoreChange sets %q, want %q", name, got, c.want)
 		}
 	}
-}
-
-func TestVersionsNeedFeatureLevel(t *testing.T) {
-	w, _ := storeWorld(t)
-	w.Cluster.Spec.Store.History.Versions = new(int64(3))
-	w.expectCondition(v1.ConditionStoreConfigured, "False", v1.ReasonSettingsUnsupported)
-	w.expectMessage(v1.ConditionStoreConfigured, "history.versions needs feature level 9")
 }

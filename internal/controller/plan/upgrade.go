@@ -16,11 +16,9 @@ import (
 // This file chooses the members' image. Two things can delay the wanted image:
 //
 //   - A new default image needs one of a few upgrade slots, so that not all clusters restart at once.
-//   - An image that is too old for the store is held back. For example, 0.2.0 supports feature levels up to 4,
-//     and can't serve a store at level 5.
+//   - An image that is too old for the store is held back, because it lacks the store's feature level.
 //
-// The choice is recorded on the StatefulSet, so it changes atomically with the pod template, and an older
-// operator's first apply removes it.
+// The choice is recorded on the StatefulSet, so it changes atomically with the pod template.
 
 // LabelUpgrading is "true" on the StatefulSet of each cluster that holds an upgrade slot.
 const LabelUpgrading = "conclave.dev/upgrading"
@@ -156,7 +154,7 @@ func mayRepairUpdate(o *Observed, state imageState, wanted string) bool {
 	if state.previous != "" {
 		return true // The last update hasn't finished.
 	}
-	// An older operator doesn't record the previous image, so look at the pods too.
+	// A recreated StatefulSet has no record of the previous image, so look at the pods too.
 	rollsBack := anyPodHasImage(o, wanted)
 	return rollsBack || allPodsFail(o)
 }

@@ -8,11 +8,11 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// This file recognizes an image that is too old for the store, so that planImage can hold it back. For example,
-// 0.2.0 supports feature levels up to 4. With a store at level 5, such a member keeps running, but serves nothing.
+// This file recognizes an image that is too old for the store, so that planImage can hold it back. A member
+// that lacks the store's feature level keeps running, but serves nothing.
 
 // releaseLevels maps the minor version of each earlier 0.x release to its highest feature level.
-var releaseLevels = map[uint]uint64{1: 1, 2: 4, 3: 5, 4: 6, 5: 7, 6: 8, 7: 8, 8: 8, 9: 8, 10: 9, 11: 9}
+var releaseLevels = map[uint]uint64{1: 1, 2: 4, 3: 5, 4: 6, 5: 7, 6: 8, 7: 8, 8: 8, 9: 8, 10: 9, 11: 9, 12: 9}
 
 // storeLevel returns the store's feature level, or 0 if it is unknown.
 func storeLevel(o *Observed, plan Plan) uint64 {
@@ -26,9 +26,9 @@ func storeLevel(o *Observed, plan Plan) uint64 {
 	return level
 }
 
-// tagLacksLevel reports whether the wanted image's tag names a release that lacks the store's feature level. For
-// example, the tag 0.2.0 lacks level 5. The current image runs the store, so if its tag seems to lack the level
-// too, the tags follow a custom numbering and prove nothing.
+// tagLacksLevel reports whether the wanted image's tag names a release that lacks the store's feature level. The
+// current image runs the store, so if its tag seems to lack the level too, the tags follow a custom numbering and
+// prove nothing.
 func tagLacksLevel(wanted, current string, level uint64) bool {
 	return isReleaseBelow(wanted, level) && !isReleaseBelow(current, level)
 }

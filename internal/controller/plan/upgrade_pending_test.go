@@ -17,7 +17,7 @@ func TestPendingUpgradeDelaysFeatureLevel(t *testing.T) {
 		report.Status.Store = store
 		report.Status.Capacity = &admin.Capacity{}
 	}
-	w.Cluster.Spec.Store.FeatureLevel = new(int64(2))
+	w.Cluster.Spec.Store.FeatureLevel = new(int64(10))
 	w.run()
 	w.expectSteps()
 	w.expectCondition(v1.ConditionStoreConfigured, metav1.ConditionFalse, v1.ReasonSettingsPending)

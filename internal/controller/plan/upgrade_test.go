@@ -57,7 +57,7 @@ func TestUpgradeWhileSlotsAreTaken(t *testing.T) {
 		image    string
 		restarts int
 	}{
-		"an older operator's StatefulSet": {func(w *world) {
+		"a StatefulSet without a recorded image": {func(w *world) {
 			delete(w.StatefulSet().Annotations, annotationImage)
 		}, oldImage, 0},
 		"a deleted StatefulSet": {func(w *world) {
@@ -68,7 +68,7 @@ func TestUpgradeWhileSlotsAreTaken(t *testing.T) {
 		"an image in the spec": {func(w *world) { w.Cluster.Spec.Image.Reference = "own" }, "own", 3},
 		"a higher limit":       {func(w *world) { w.UpgradeSlots.Limit = 2 }, fixture.Image, 3},
 		"no limit":             {func(w *world) { w.UpgradeSlots.Limit = 0 }, fixture.Image, 3},
-		"a revert of an older operator's update": {func(w *world) {
+		"a revert of an unrecorded update": {func(w *world) {
 			w.Pods["cfg-0"].Spec.Containers[0].Image = fixture.Image
 		}, fixture.Image, 3},
 	} {
@@ -109,23 +109,23 @@ func TestUpgradeBrokenClusterKeepsSlot(t *testing.T) {
 	}
 }
 
-// worldAtLevel8 holds a settled cluster whose store has feature level 8.
-func worldAtLevel8(t *testing.T, replicas int32) *world {
+// worldAtLevel9 holds a settled cluster whose store has feature level 9.
+func worldAtLevel9(t *testing.T, replicas int32) *world {
 	w := settledWorld(t, replicas)
 	for _, report := range w.Reports {
-		report.Status.Store = &admin.Store{FeatureLevel: 8, MaxFeatureLevel: 8}
+		report.Status.Store = &admin.Store{FeatureLevel: 9, MaxFeatureLevel: 9}
 	}
 	w.run()
 	return w
 }
 
 func TestDowngradeHeldByTag(t *testing.T) {
-	w := worldAtLevel8(t, 3)
+	w := worldAtLevel9(t, 3)
 	w.Cluster.Spec.Image.Reference = "conclave:0.5.0"
 	w.run()
 	w.expectSteps()
 	w.expectCondition(v1.ConditionStalled, metav1.ConditionTrue, v1.ReasonDowngradeHeld)
-	w.expectMessage(v1.ConditionReady, "conclave:0.5.0 doesn't support the store's feature level 8")
+	w.expectMessage(v1.ConditionReady, "conclave:0.5.0 doesn't support the store's feature level 9")
 
 	w.loseVolume("cfg-2")
 	w.run()
@@ -136,14 +136,14 @@ func TestDowngradeHeldByTag(t *testing.T) {
 func TestDowngradeRevertedAfterFirstMember(t *testing.T) {
 	parkOnOldImage := func(w *world, name string) {
 		status := w.Reports[name].Status
-		status.Store = &admin.Store{FeatureLevel: 8, MaxFeatureLevel: 8}
+		status.Store = &admin.Store{FeatureLevel: 9, MaxFeatureLevel: 9}
 		if podImage(w.Pods[name]) == oldImage {
 			status.Store = &admin.Store{FeatureLevel: 1, MaxFeatureLevel: 7}
 			status.Parked = "it can't apply the log"
 		}
 	}
 	for _, replicas := range []int32{1, 3} {
-		w := worldAtLevel8(t, replicas)
+		w := worldAtLevel9(t, replicas)
 		w.Cluster.Spec.Image.Reference = oldImage
 		w.runBreaking(parkOnOldImage, "cfg-0", "cfg-1", "cfg-2")
 		w.expectImage(imageState{current: fixture.Image, rejected: oldImage}, 2)

@@ -33,8 +33,8 @@ const (
 const EncryptionKeysKey = "keys"
 
 // nodeConfig is the nodes' configuration file. All nodes share it, and each takes its name from its pod's host
-// name. The keys are the node's flags. A key that a released version doesn't know must also be listed in
-// optional-settings, or nodes of that version won't start.
+// name. The keys are the node's flags. A key that the latest release doesn't know must also be listed in
+// optional-settings, or nodes of that release won't start.
 type nodeConfig struct {
 	DataDir           string       `json:"data-dir"`
 	ClusterID         string       `json:"cluster-id"`
@@ -128,9 +128,7 @@ func nodeConfigFile(in Input) string {
 	return string(file)
 }
 
-// addFeatures adds the settings that older nodes don't know. A node refuses to start with an unknown setting,
-// unless OptionalSettings names it. The initial access mode and the restore member are left out of that list on
-// purpose: an older node must fail rather than serve an open or empty store.
+// addFeatures adds the settings of the optional features.
 func (c *nodeConfig) addFeatures(in Input) {
 	c.InitialAccessMode = in.InitialAccessMode
 	if in.Restore == RestorePending {
@@ -143,23 +141,18 @@ func (c *nodeConfig) addFeatures(in Input) {
 			// Clients take a denial as final, so this hold must outlast a restart of the operator.
 			c.HoldReaders = "10m"
 		}
-		c.OptionalSettings = append(c.OptionalSettings, "hold-readers")
 	}
 	if in.Identity {
 		c.IdentityFile = configDir + "/" + IdentityFileKey
-		c.OptionalSettings = append(c.OptionalSettings, "identity-file")
 	}
 	if in.Cluster.Spec.Backup != nil {
 		c.BackupTokenFile = configDir + "/" + Backup.tokenPath()
-		c.OptionalSettings = append(c.OptionalSettings, "backup-token-file")
 	}
 	if hasServerCertificate(in) {
 		c.ServerTLS = configDir + "/" + serverTLSPath
-		c.OptionalSettings = append(c.OptionalSettings, "server-tls")
 	}
 	if consoleDisabled(in) {
 		c.Console = new(bool)
-		c.OptionalSettings = append(c.OptionalSettings, "console")
 	}
 }
 

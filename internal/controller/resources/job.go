@@ -108,7 +108,7 @@ func BackupCronJob(in Input) *batchv1.CronJob {
 }
 
 // BackupDestination identifies the place of a Job's backups, regardless of the credentials for it. It reads the Job's
-// command and volumes, so it also works for the Jobs of earlier releases.
+// command and volumes, so it also works for a Job that was built from an earlier spec.
 func BackupDestination(job *batchv1.JobSpec) string {
 	var parts []string
 	for _, volume := range job.Template.Spec.Volumes {

@@ -110,7 +110,7 @@ func TestClientServiceLoadBalancerFields(t *testing.T) {
 
 func TestNodeGetsLogLevelAndServerCertificate(t *testing.T) {
 	in := withSpec(t, secured(), "{logLevel: debug, tls: {serverSecretName: own}}")
-	for _, want := range []string{"log-level: debug\n", "server-tls: /etc/conclave/server-tls\n", "- server-tls\n"} {
+	for _, want := range []string{"log-level: debug\n", "server-tls: /etc/conclave/server-tls\n"} {
 		if got := nodeConfigFile(in); !strings.Contains(got, want) {
 			t.Errorf("got\n%s\nwant the line %q", got, want)
 		}

@@ -56,11 +56,6 @@ data:
     operator-token-file: /etc/conclave/operator/token
     ops: :8402
     ops-tls: /etc/conclave/tls/{name}
-    optional-settings:
-    - hold-readers
-    - identity-file
-    - backup-token-file
-    - console
     peer: :8401
     peer-tls: /etc/conclave/tls/{name}
     restore-member: cfg-0

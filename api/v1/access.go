@@ -6,14 +6,18 @@ import (
 
 // AccessSpec configures access control; see docs/access.md.
 type AccessSpec struct {
-	// mode is the minimum mode of every store namespace.
-	// Removing the field keeps the current minimum.
+	// The mode has no default in the CRD. The API server would apply a default to existing clusters too, and so lock
+	// out their readers.
+
+	// mode is the minimum mode of every store namespace. Without it, a new store is
+	// Enforced, and a running, retained or restored store keeps its mode. If that is
+	// Open, Ready is False until you set this field.
 	// +optional
 	Mode *AccessMode `json:"mode,omitempty"`
 
-	// rules replace the store-wide rules, which apply to all store namespaces. They
-	// need mode, which rises only after they are written. An empty list removes all
-	// store-wide rules. Removing the field leaves the rules in force.
+	// rules replace the store-wide rules, which apply to all store namespaces. The
+	// mode rises only after they are written. An empty list removes all store-wide
+	// rules. Removing the field leaves the rules in force.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000

@@ -19,15 +19,15 @@ type StoreNamespace struct {
 	Quota *resource.Quantity `json:"quota,omitempty"`
 
 	// sensitive lists key prefixes that need a rule in every mode, and whose values
-	// clients hide. It needs spec.access. The operator adds prefixes and never removes one.
+	// clients hide. The operator adds prefixes and never removes one.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:MaxLength=512
 	Sensitive []string `json:"sensitive,omitempty"`
 
-	// rules replace the namespace's access rules, and need spec.access.mode. An empty
-	// list removes all rules. Removing the field leaves the rules in force.
+	// rules replace the namespace's access rules. An empty list removes all rules.
+	// Removing the field leaves the rules in force.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=1000

@@ -22,7 +22,7 @@ type BackupSpec struct {
 	KeepDays *int64 `json:"keepDays,omitempty"`
 
 	// recipients are the age public keys that backups are encrypted to. Without
-	// any, backups are not encrypted.
+	// any, backups are not encrypted. With spec.encryption, a new schedule needs one.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=16

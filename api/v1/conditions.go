@@ -4,8 +4,9 @@ package v1
 // determine one.
 const (
 	// ConditionReady is the summary. It is True if Available, MembersReady, MembersUpdated,
-	// MembershipStable, StoreConfigured and, with TLS, TLSReady are True, and Stalled is
-	// not. Otherwise it has the reason of the first that fails. UpgradePending is no failure.
+	// MembershipStable, StoreConfigured and, with TLS, TLSReady are True, Stalled is
+	// not, and the store isn't open by omission. Otherwise it has the reason of the first
+	// that fails. UpgradePending is no failure.
 	ConditionReady = "Ready"
 	// ConditionAvailable is True while a leader has heard from a quorum of voters within the
 	// election timeout, so writes succeed. It is Unknown after the operator has been unable
@@ -35,10 +36,10 @@ const (
 	// a member. It is a warning and has no effect on Ready.
 	ConditionCapacityAtRisk = "CapacityAtRisk"
 	// ConditionAccessGuarded is True while every store namespace enforces its access
-	// rules. It has no effect on Ready.
+	// rules. Only its reason AccessUndeclared affects Ready.
 	ConditionAccessGuarded = "AccessGuarded"
 	// ConditionIdentityReady is True while members have the current keys to verify
-	// ServiceAccount tokens. It appears with spec.access and has no effect on Ready.
+	// ServiceAccount tokens. It appears once they accept such tokens, and has no effect on Ready.
 	ConditionIdentityReady = "IdentityReady"
 	// ConditionBackupsCurrent is True while backups succeed on schedule. It exists
 	// only with spec.backup and has no effect on Ready.
@@ -284,6 +285,9 @@ const (
 	ReasonAccessEnforced = "AccessEnforced"
 	// ReasonAccessOpen: a namespace, or the default, is open.
 	ReasonAccessOpen = "AccessOpen"
+	// ReasonAccessUndeclared: the store is open, and the spec names no mode. Ready repeats it if
+	// all else is healthy. The operator continues all its work.
+	ReasonAccessUndeclared = "AccessUndeclared"
 	// ReasonAccessReported: the weakest mode is report.
 	ReasonAccessReported = "AccessReported"
 	// ReasonAccessPending: the operator has yet to set spec.access.mode.
@@ -330,6 +334,9 @@ const (
 const (
 	// ReasonVolumesEncrypted: every member uses only the Secret's first key.
 	ReasonVolumesEncrypted = "VolumesEncrypted"
+	// ReasonBackupsUnencrypted: the volumes are encrypted as with VolumesEncrypted, so the condition is
+	// True. But spec.backup has no recipients.
+	ReasonBackupsUnencrypted = "BackupsUnencrypted"
 	// ReasonEncryptionNotStarted: the pods have no key yet, so spec.encryption may be removed.
 	ReasonEncryptionNotStarted = "EncryptionNotStarted"
 	// ReasonEncryptionPending: a member has files that are plain or have another key.

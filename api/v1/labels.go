@@ -41,7 +41,7 @@ const (
 	// verify ServiceAccount tokens. On a pod it is a version of the signing keys.
 	AnnotationIdentity = "conclave.dev/identity"
 	// AnnotationInitialAccessMode is the nodes' initial access mode, on the ConfigMap
-	// and the StatefulSet of a cluster that was created with spec.access.mode.
+	// and the StatefulSet of a cluster that was created with one.
 	AnnotationInitialAccessMode = "conclave.dev/initial-access-mode"
 	// AnnotationRestore is "pending", "catching-up" or "done" on the ConfigMap and the
 	// StatefulSet of a cluster that starts from a backup.

@@ -59,7 +59,7 @@ type RaftClusterList struct {
 // RaftClusterSpec is the desired state of a cluster.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.client) || !has(self.client.plaintext) || self.client.plaintext != 'Disabled' || !has(self.tls) || !has(self.tls.mode) || self.tls.mode != 'Disabled'",message="client.plaintext can't be Disabled together with tls.mode, or no client gets in; enable one of them"
-// +kubebuilder:validation:XValidation:rule="(has(self.access) && has(self.access.mode)) || ((!has(self.access) || !has(self.access.rules)) && (!has(self.store) || !has(self.store.namespaces) || self.store.namespaces.all(n, !has(n.rules))))",message="rules need access.mode; set it to Enforced, or to Report to try them first"
+// +kubebuilder:validation:XValidation:rule="!has(self.encryption) || !has(self.backup) || self.backup.?recipients.orValue([]).size() > 0 || (oldSelf.?backup.hasValue() && oldSelf.?backup.?recipients.orValue([]).size() == 0)",optionalOldSelf=true,message="with encryption, backup needs recipients, or its files would expose the data of the encrypted volumes; list a public key from age-keygen",fieldPath=".backup.recipients"
 type RaftClusterSpec struct {
 	// replicas is the number of members. It is odd, because an even number
 	// tolerates no extra failure. The operator scales one member at a time and
@@ -117,9 +117,10 @@ type RaftClusterSpec struct {
 	// +kubebuilder:default={}
 	Client ClientSpec `json:"client,omitzero"`
 
-	// access makes members accept ServiceAccount tokens, and sets the minimum access
-	// mode and the store-wide rules. Adding it, even as {}, restarts the pods one by one.
-	// Later changes don't.
+	// access sets the minimum access mode, the store-wide rules and how tokens are
+	// verified. A change restarts no pod, unless the members don't accept ServiceAccount
+	// tokens yet: such a cluster has no condition IdentityReady. Adding the field, even
+	// as {}, then restarts the pods one by one, and they accept the tokens.
 	// +optional
 	Access *AccessSpec `json:"access,omitempty"`
 

@@ -43,12 +43,14 @@ data:
     end
 
     local health = "Degraded"
+    -- A store that is open by omission works. Degraded would block the ConfigSets of later sync waves.
+    local works = ready.status == "True" or ready.reason == "AccessUndeclared"
     local rolloutTimedOut = reason("MembersUpdated") == "MemberNotReady"
     if ready.reason == "SyncPaused" or ready.reason == "RolloutPaused" or ready.reason == "MembershipPaused" or ready.reason == "AwaitingApproval" then
       health = "Suspended"
-    elseif ready.status == "True" and reason("Paused") == "PausedBySpec" then
+    elseif works and reason("Paused") == "PausedBySpec" then
       health = "Suspended"
-    elseif ready.status == "True" or ready.reason == "Replaced" then
+    elseif works or ready.reason == "Replaced" then
       health = "Healthy" -- A replaced ConfigSet must not block its own pruning.
     elseif status.awaited and afterFailure[ready.reason] then
       -- The ConfigSet gives the verdict. A commit doesn't change the channel's generation, so Degraded

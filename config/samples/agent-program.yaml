@@ -2,8 +2,12 @@
 # it for each change. It takes part in the rollouts of configchannel.yaml: a change that
 # crashes the program reaches one pod and is withdrawn.
 #
-# Apply it in namespace shop, beside RaftCluster cfg and both of those samples. If access
-# is enforced, give the ServiceAccount server the right to read app/.
+# Apply it in namespace shop, beside RaftCluster cfg and both of those samples. Add this
+# rule to the entry shop of that cluster's spec.store.namespaces:
+#
+#   {who: ["serviceaccount:shop/server"], may: [read], keys: [app/]}
+#
+# Then:
 #
 #   kubectl logs deployment/server
 apiVersion: v1

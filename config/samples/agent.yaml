@@ -2,8 +2,10 @@
 # application starts after the file exists. While the store is down, a new pod
 # starts from the ConfigExport's fallback.
 #
-# Apply it in namespace shop, beside RaftCluster cfg. If access is enforced, give
-# the ServiceAccount reader the right to read app/.
+# Apply it in namespace shop, beside RaftCluster cfg. Add this rule to the
+# entry shop of that cluster's spec.store.namespaces:
+#
+#   {who: ["serviceaccount:shop/reader"], may: [read], keys: [app/]}
 #
 # A sidecar suits a program that rereads its file. For one that reads only at its
 # start, see agent-program.yaml or configexport.yaml.

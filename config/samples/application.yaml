@@ -2,10 +2,14 @@
 # exist, then long-polls and prints each new value. It uses HTTPS with the CA in
 # ConfigMap cfg-ca.
 #
-# Apply it in the namespace of raftcluster.yaml, then write the key from another
-# pod there:
+# Apply it in the namespace of raftcluster.yaml. It sends no token, so add this rule to the
+# entry app of that cluster's spec.store.namespaces:
 #
-#   printf hello | curl -fsS -T - http://cfg:8400/v1/kv/app/greeting
+#   {who: [anonymous], may: [read], keys: [greeting]}
+#
+# Then write the key:
+#
+#   kubectl conclave put app greeting --value hello
 apiVersion: v1
 kind: Pod
 metadata:

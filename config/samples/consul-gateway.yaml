@@ -1,5 +1,5 @@
 # A shared gateway serves Consul's KV API at https://consul.shop.svc:8501. It has
-# no identity: each caller sends a store token as its Consul token.
+# no identity: each caller sends a store token as its Consul token, and needs a rule.
 #
 # Apply it in namespace shop, beside RaftCluster cfg. First create its certificate
 # for the name consul.shop.svc, with cert-manager or from files:

@@ -1,8 +1,12 @@
 # A sidecar serves Consul's KV API at 127.0.0.1:8500 with the pod's identity.
 # The application reads the keys of configset.yaml with blocking queries.
 #
-# Apply it in namespace shop, beside RaftCluster cfg. If access is enforced, give
-# the ServiceAccount consul-reader the right to read app/.
+# Apply it in namespace shop, beside RaftCluster cfg. Add this rule to the
+# entry shop of that cluster's spec.store.namespaces:
+#
+#   {who: ["serviceaccount:shop/consul-reader"], may: [read], keys: [app/]}
+#
+# Then:
 #
 #   kubectl logs deployment/consul-reader
 apiVersion: v1

@@ -1,8 +1,12 @@
 # flagd runs as a sidecar and reads feature flags in two layers: base/ defines a
 # flag, and prod/ turns it on. The application asks flagd at 127.0.0.1.
 #
-# Apply it in namespace shop, beside RaftCluster cfg. If access is enforced, flagd
-# needs a store token; see docs/use/flags.md.
+# Apply it in namespace shop, beside RaftCluster cfg. Add this rule to the
+# entry shop of that cluster's spec.store.namespaces:
+#
+#   {who: [anonymous], may: [read], keys: [base/, prod/]}
+#
+# That lets any pod read the flags. To give flagd a store token instead, see docs/use/flags.md.
 #
 #   kubectl logs deployment/flag-reader
 apiVersion: conclave.dev/v1

@@ -1,7 +1,10 @@
 # Posts to Slack or Mattermost when a rollout waits for approval, or goes wrong.
 #
-# Apply it in namespace shop, beside RaftCluster cfg. If access is enforced, give
-# the ServiceAccount notifier the right to read the channels' prefixes.
+# Apply it in namespace shop, beside RaftCluster cfg. Add this rule, with your channels'
+# prefixes, to the entry shop of that cluster's spec.store.namespaces:
+#
+#   {who: ["serviceaccount:shop/notifier"], may: [read], keys: [app/]}
+#
 # First store the URL of an incoming webhook:
 #
 #   kubectl create secret generic notifier --from-file=url=webhook-url.txt

@@ -1,4 +1,4 @@
-# A cluster in the namespace shop, with enforced access rules, encrypted volumes and nightly
+# A cluster in the namespace shop, with access rules, encrypted volumes and encrypted nightly
 # backups. An application in the namespace pay reads its keys with its ServiceAccount token.
 # docs/operate/production.md is the checklist. Set your S3 location below, then:
 #
@@ -8,6 +8,7 @@
 #   kubectl -n shop create secret generic cfg-keys --from-file=keys
 #   kubectl -n shop create secret generic cfg-s3 \
 #     --from-literal=AWS_ACCESS_KEY_ID=... --from-literal=AWS_SECRET_ACCESS_KEY=...
+#   age-keygen -o identity   # Keep it outside the cluster. Put its public key into recipients below.
 #   kubectl apply -f production.yaml
 #   kubectl -n shop wait --for=condition=Ready --timeout=3m raftcluster/cfg
 #   kubectl -n pay logs --follow checkout
@@ -36,22 +37,20 @@ spec:
   # With your own CA, clients keep trusting the cluster after a restore. The Secret
   # needs the CA's tls.crt and tls.key:
   # tls: {caSecretName: cfg-own-ca}
-  access:
-    mode: Enforced
-    # To let people sign in with your company's login:
-    # oidc: {issuer: "https://login.example.com", clientID: conclave}
-    # rules: [{who: ["team:platform"], may: [read, write, rollback, schemas, settings, access], keys: [""]}]
+  # To let people sign in with your company's login:
+  # access:
+  #   oidc: {issuer: "https://login.example.com", clientID: conclave}
+  #   rules: [{who: ["team:platform"], may: [read, write, rollback, schemas, settings, access], keys: [""]}]
   encryption: {secretName: cfg-keys}
   backup:
     schedule: "17 3 * * *" # UTC
     keepDays: 30
     to: &backups
       s3: {endpoint: "https://s3.example.com", bucket: backups, prefix: cfg, secretName: cfg-s3}
-    # To encrypt backups, list public keys from age-keygen:
-    # recipients: [age1...]
-  # After a total loss, add this line to start from the newest backup. With recipients, also set
-  # the restore's identitySecretName to a Secret whose entry "identity" is the private key.
-  # bootstrap: {restore: {from: *backups}}
+    recipients: [age1...] # your public key from age-keygen
+  # After a total loss, add this line to start from the newest backup. The entry "identity" of
+  # Secret cfg-identity is the file from age-keygen.
+  # bootstrap: {restore: {from: *backups, identitySecretName: cfg-identity}}
 
   # Each team needs its name in configFrom, in the values of clientFrom and in store.namespaces.
   configFrom: {namespaces: [pay]} # may have ConfigSets, and gets a copy of cfg-ca

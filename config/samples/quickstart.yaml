@@ -5,7 +5,6 @@ kind: RaftCluster
 metadata: {name: cfg}
 spec:
   replicas: 3
-  access: {mode: Enforced}
   store:
     namespaces:
     - name: default

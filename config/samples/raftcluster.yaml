@@ -2,15 +2,17 @@
 # 64 MiB of history; see docs/operate/sizing.md. `kubectl explain raftcluster.spec`
 # describes the other fields.
 #
-# This cluster is OPEN: any pod that reaches it can read and change every key, and so
-# decide what a protected workload runs. quickstart.yaml and production.yaml are closed.
+# It refuses every request that no rule allows. Its admin needs no rule, and neither do the
+# ConfigSets, ConfigChannels and ConfigExports of its namespace. A sample that reads the store
+# names its rule. Add that rule to the spec, under its store namespace:
+#
+#   store: {namespaces: [{name: shop, rules: [RULE, ...]}]}
 apiVersion: conclave.dev/v1
 kind: RaftCluster
 metadata:
   name: cfg
 spec:
   replicas: 3
-  access: {} # identifies pods by their tokens, but enforces no rule
   storage:
     size: 1Gi
   pod:

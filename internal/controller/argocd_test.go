@@ -88,8 +88,9 @@ func TestArgoCDHealthOfEveryKind(t *testing.T) {
 			"False " + v1.ReasonContentRejected: "Degraded",
 			"False " + v1.ReasonKeysInTheWay:    "Degraded", "False " + v1.ReasonQuorumLost: "Degraded",
 			"False " + v1.ReasonAwaitingChannel: "Progressing", "False " + v1.ReasonAfterWithdrawn: "Degraded",
-			"False " + v1.ReasonLayerEmptied: "Degraded",
-			"False FutureReason":             "Degraded",
+			"False " + v1.ReasonLayerEmptied:     "Degraded",
+			"False " + v1.ReasonAccessUndeclared: "Healthy",
+			"False FutureReason":                 "Degraded",
 		} {
 			status, reason, _ := strings.Cut(ready, " ")
 			object := v1.ConfigSet{ObjectMeta: metav1.ObjectMeta{Generation: 2}}

@@ -44,14 +44,15 @@ var (
 		"Size in bytes of a RaftCluster's last verified backup.", []string{"namespace", "name"}, nil)
 )
 
-// isMeasured reports whether a condition is exported. AccessGuarded is exported only if the spec asks for
-// enforcement, because False is normal otherwise.
-func isMeasured(cluster *v1.RaftCluster, condition string) bool {
-	if condition == v1.ConditionAccessGuarded {
+// isMeasured reports whether a condition is exported. AccessGuarded is left out where somebody has chosen not to
+// enforce the rules, because False is normal there.
+func isMeasured(cluster *v1.RaftCluster, condition metav1.Condition) bool {
+	if condition.Type == v1.ConditionAccessGuarded {
 		access := cluster.Spec.Access
-		return access != nil && access.Mode != nil && *access.Mode == v1.AccessEnforced
+		wantsEnforced := access != nil && access.Mode != nil && *access.Mode == v1.AccessEnforced
+		return wantsEnforced || condition.Status == metav1.ConditionTrue || condition.Reason == v1.ReasonAccessUndeclared
 	}
-	return slices.Contains(measuredConditions, condition)
+	return slices.Contains(measuredConditions, condition.Type)
 }
 
 // collectTimeout limits how long a scrape waits for the cache.
@@ -104,7 +105,7 @@ func (c conditionCollector) Collect(samples chan<- prometheus.Metric) {
 				1, cluster.Namespace, cluster.Name, place)
 		}
 		for _, condition := range cluster.Status.Conditions {
-			if isMeasured(cluster, condition.Type) {
+			if isMeasured(cluster, condition) {
 				samples <- prometheus.MustNewConstMetric(conditionMetric, prometheus.GaugeValue, conditionValues[condition.Status],
 					cluster.Namespace, cluster.Name, condition.Type)
 			}

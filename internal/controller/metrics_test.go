@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -64,5 +65,28 @@ func TestMetricsExportConditions(t *testing.T) {
 	slices.Sort(lines)
 	if !slices.Equal(lines, want) {
 		t.Errorf("told are\n%q, want\n%q", lines, want)
+	}
+}
+
+func TestAccessAlertSparesChosenModes(t *testing.T) {
+	for _, test := range []struct {
+		mode   v1.AccessMode
+		reason string
+		want   bool
+	}{
+		{"", v1.ReasonAccessUndeclared, true},
+		{"", v1.ReasonAccessReported, false},
+		{v1.AccessEnforced, v1.ReasonAccessPending, true},
+		{v1.AccessReport, v1.ReasonAccessReported, false},
+		{v1.AccessOpen, v1.ReasonAccessOpen, false},
+	} {
+		cluster := fixture.Cluster(3)
+		if test.mode != "" {
+			cluster.Spec.Access = &v1.AccessSpec{Mode: &test.mode}
+		}
+		guarded := metav1.Condition{Type: v1.ConditionAccessGuarded, Status: metav1.ConditionFalse, Reason: test.reason}
+		if got := isMeasured(cluster, guarded); got != test.want {
+			t.Errorf("isMeasured(mode %q, %s) = %t, want %t", test.mode, test.reason, got, test.want)
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -20,12 +21,13 @@ func ruleSpec(who, may, key string) string {
 	return fmt.Sprintf("access: {rules: [{who: ['%s'], may: [%s], keys: [%s]}]}", who, may, key)
 }
 
-const s3Bucket = "endpoint: 'https://s3.test', bucket: b"
+const (
+	s3Bucket    = "endpoint: 'https://s3.test', bucket: b"
+	plainBackup = "backup: {schedule: '@daily', to: {claimName: a}}"
+)
 
 // refusedResources has a name, which defaults to cfg, a spec and a part of the API server's refusal.
 var refusedResources = map[string]struct{ name, spec, want string }{
-	"rules without a mode":      {"", "access: {rules: []}", "rules need access.mode"},
-	"team rules without a mode": {"", "store: {namespaces: [{name: a, rules: []}]}", "rules need access.mode"},
 	"unknown right":             {"", ruleSpec("anonymous", "reed", "a"), "Unsupported value"},
 	"account without a name":    {"", ruleSpec("serviceaccount:shop", "read", "a"), "should match"},
 	"wildcard":                  {"", ruleSpec("anonymous", "read", "app/*"), "should match"},
@@ -82,19 +84,20 @@ var refusedResources = map[string]struct{ name, spec, want string }{
 		"set secretName or serviceAccountName"},
 	"private key as recipient": {"", "backup: {schedule: '@daily', to: {claimName: a}, recipients: [AGE-SECRET-KEY-1]}",
 		"should match"},
-	"schedule of two fields":    {"", "backup: {schedule: '1 2', to: {claimName: a}}", "should match"},
-	"small quota":               {"", "store: {quota: 1023Ki}", "from 1Mi to 64Gi"},
-	"large quota":               {"", "store: {quota: 65Gi}", "from 1Mi to 64Gi"},
-	"small history":             {"", "store: {history: {size: 1M}}", "from 1Mi to 64Gi"},
-	"large history":             {"", "store: {history: {size: 100E}}", "from 1Mi to 64Gi"},
-	"CA without TLS":            {"", "tls: {mode: Disabled, caSecretName: a}", "caSecretName needs mode Operator"},
-	"certificate without TLS":   {"", "tls: {mode: Disabled, serverSecretName: a}", "serverSecretName needs mode Operator"},
-	"own label on Jobs":         {"", "jobs: {labels: {conclave.dev/x: z}}", "belong to the operator"},
-	"own annotation on Jobs":    {"", "jobs: {annotations: {conclave.dev/x: z}}", "belong to the operator"},
-	"own inherited label":       {"", "inheritedMetadata: {labels: {conclave.dev/x: z}}", "belong to the operator"},
-	"own inherited annotation":  {"", "inheritedMetadata: {annotations: {conclave.dev/x: z}}", "belong to the operator"},
-	"class without a balancer":  {"", "client: {service: {loadBalancerClass: a}}", "need type LoadBalancer"},
-	"ranges without a balancer": {"", "client: {service: {loadBalancerSourceRanges: ['::/0']}}", "need type LoadBalancer"},
+	"plain backup of encrypted volumes": {"", "{encryption: {secretName: a}, " + plainBackup + "}", "needs recipients"},
+	"schedule of two fields":            {"", "backup: {schedule: '1 2', to: {claimName: a}}", "should match"},
+	"small quota":                       {"", "store: {quota: 1023Ki}", "from 1Mi to 64Gi"},
+	"large quota":                       {"", "store: {quota: 65Gi}", "from 1Mi to 64Gi"},
+	"small history":                     {"", "store: {history: {size: 1M}}", "from 1Mi to 64Gi"},
+	"large history":                     {"", "store: {history: {size: 100E}}", "from 1Mi to 64Gi"},
+	"CA without TLS":                    {"", "tls: {mode: Disabled, caSecretName: a}", "caSecretName needs mode Operator"},
+	"certificate without TLS":           {"", "tls: {mode: Disabled, serverSecretName: a}", "serverSecretName needs mode Operator"},
+	"own label on Jobs":                 {"", "jobs: {labels: {conclave.dev/x: z}}", "belong to the operator"},
+	"own annotation on Jobs":            {"", "jobs: {annotations: {conclave.dev/x: z}}", "belong to the operator"},
+	"own inherited label":               {"", "inheritedMetadata: {labels: {conclave.dev/x: z}}", "belong to the operator"},
+	"own inherited annotation":          {"", "inheritedMetadata: {annotations: {conclave.dev/x: z}}", "belong to the operator"},
+	"class without a balancer":          {"", "client: {service: {loadBalancerClass: a}}", "need type LoadBalancer"},
+	"ranges without a balancer":         {"", "client: {service: {loadBalancerSourceRanges: ['::/0']}}", "need type LoadBalancer"},
 	"range without a length": {"", "client: {service: {type: LoadBalancer, loadBalancerSourceRanges: [10.0.0.0]}}",
 		"must be a CIDR"},
 	"issuer without TLS":   {"", "access: {oidc: {issuer: 'http://a', clientID: a}}", "should match"},
@@ -118,7 +121,10 @@ var acceptedSpecs = []string{
 	"tls: {mode: Disabled, caSecretName: '', serverSecretName: ''}",
 	"client: {plaintext: Disabled}",
 	"client: {service: {type: LoadBalancer, loadBalancerClass: a, loadBalancerSourceRanges: ['::/0']}}",
-	"backup: {schedule: '@daily', to: {claimName: a}}",
+	"access: {rules: []}",
+	"store: {namespaces: [{name: a, rules: []}]}",
+	plainBackup,
+	"{encryption: {secretName: a}, backup: {schedule: '@daily', to: {claimName: a}, recipients: [age1a]}}",
 	"backup: {schedule: '17 3 * * *', to: {claimName: '', s3: {" + s3Bucket + ", serviceAccountName: a}}}",
 	"networkPolicy: {clientFrom: [{podSelector: {}}, {ipBlock: {cidr: 10.0.0.0/8, except: [10.1.2.3/32]}}]}",
 	"networkPolicy: {monitoringFrom: [{ipBlock: {cidr: '2001:db8::/32', except: ['2001:db8:1::/48']}}]}",
@@ -183,6 +189,39 @@ func TestSchemaAndValidateAcceptLimits(t *testing.T) {
 		noError(t, runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &cluster))
 		if errs := cluster.Validate(); len(errs) > 0 {
 			t.Errorf("%s: Validate() = %v, want no error", spec, errs)
+		}
+	}
+}
+
+func TestSchemaKeepsExistingPlainBackups(t *testing.T) {
+	tier.CI(t)
+	e := apiServer(t)
+	const (
+		encryption = "encryption: {secretName: a}"
+		encrypted  = "backup: {schedule: '@daily', to: {claimName: a}, recipients: [age1a]}"
+	)
+	// Each story is a new resource's spec, and then merge patches. A refusal can only end a story.
+	for name, test := range map[string]struct {
+		story   []string
+		refused bool
+	}{
+		"existing schedule": {story: []string{plainBackup, encryption, "replicas: 5", "backup: {schedule: '@hourly'}"}},
+		"new schedule":      {[]string{encryption, plainBackup}, true},
+		"both at once":      {[]string{"replicas: 3", encryption + ", " + plainBackup}, true},
+		"schedule returns":  {[]string{plainBackup, encryption, "backup: null", plainBackup}, true},
+		"recipients go":     {[]string{encryption, encrypted, "backup: {recipients: []}"}, true},
+		"plain volumes":     {story: []string{encrypted, "backup: {recipients: null}"}},
+	} {
+		object := fromYAML(t, e.namespace(t), "cfg", "{reconcilePolicy: Paused, "+test.story[0]+"}")
+		noError(t, e.admin.Create(t.Context(), object))
+		for i, change := range test.story[1:] {
+			patch, err := yaml.YAMLToJSON([]byte("spec: {" + change + "}"))
+			noError(t, err)
+			err = e.admin.Patch(t.Context(), object, client.RawPatch(types.MergePatchType, patch))
+			wantRefusal := test.refused && i == len(test.story)-2
+			if (err != nil) != wantRefusal || (err != nil && !strings.Contains(err.Error(), "needs recipients")) {
+				t.Errorf("%s: %s: got %v, want a refusal for lack of recipients: %t", name, change, err, wantRefusal)
+			}
 		}
 	}
 }

@@ -88,9 +88,10 @@ spec:
             properties:
               access:
                 description: |-
-                  access makes members accept ServiceAccount tokens, and sets the minimum access
-                  mode and the store-wide rules. Adding it, even as {}, restarts the pods one by one.
-                  Later changes don't.
+                  access sets the minimum access mode, the store-wide rules and how tokens are
+                  verified. A change restarts no pod, unless the members don't accept ServiceAccount
+                  tokens yet: such a cluster has no condition IdentityReady. Adding the field, even
+                  as {}, then restarts the pods one by one, and they accept the tokens.
                 properties:
                   audience:
                     description: |-
@@ -102,8 +103,9 @@ spec:
                     type: string
                   mode:
                     description: |-
-                      mode is the minimum mode of every store namespace.
-                      Removing the field keeps the current minimum.
+                      mode is the minimum mode of every store namespace. Without it, a new store is
+                      Enforced, and a running, retained or restored store keeps its mode. If that is
+                      Open, Ready is False until you set this field.
                     enum:
                     - Open
                     - Report
@@ -170,9 +172,9 @@ spec:
                     type: string
                   rules:
                     description: |-
-                      rules replace the store-wide rules, which apply to all store namespaces. They
-                      need mode, which rises only after they are written. An empty list removes all
-                      store-wide rules. Removing the field leaves the rules in force.
+                      rules replace the store-wide rules, which apply to all store namespaces. The
+                      mode rises only after they are written. An empty list removes all store-wide
+                      rules. Removing the field leaves the rules in force.
                     items:
                       description: AccessRule gives every subject in who every permission
                         in may on all of keys.
@@ -257,7 +259,7 @@ spec:
                   recipients:
                     description: |-
                       recipients are the age public keys that backups are encrypted to. Without
-                      any, backups are not encrypted.
+                      any, backups are not encrypted. With spec.encryption, a new schedule needs one.
                     items:
                       maxLength: 2048
                       pattern: ^age1[a-z0-9]+$
@@ -2488,10 +2490,9 @@ spec:
                 properties:
                   featureLevel:
                     description: |-
-                      featureLevel raises the store to this level once every member supports it.
-                      The level never falls: a lower value has no effect. After a raise, releases
-                      that lack the level can no longer run the store. The manual's page on upgrades
-                      lists what each level adds.
+                      featureLevel raises the store to this level once every member supports it. The level
+                      never falls, so a lower value has no effect. After a raise, releases that lack the
+                      level can no longer run the store. The manual's page on upgrades lists the levels.
                     format: int64
                     maximum: 65535
                     minimum: 1
@@ -2535,9 +2536,8 @@ spec:
                         description: |-
                           versions is how many of each key's last writes can still be read and reverted
                           after their revisions are pruned. They take at most half of a full history. With 0, the
-                          store forgets them. It needs feature level 9. Until it is set, the store keeps 3,
-                          or 0 while ageSeconds is below 7 days. Raising a store to level 9 sets 0 if
-                          ageSeconds or revisions differs from its default.
+                          store forgets them. Until it is set, a new store keeps 3, or 0 while ageSeconds is
+                          below 7 days. status.store.history.versions shows the value in effect.
                         format: int64
                         maximum: 10
                         minimum: 0
@@ -2570,8 +2570,8 @@ spec:
                           x-kubernetes-int-or-string: true
                         rules:
                           description: |-
-                            rules replace the namespace's access rules, and need spec.access.mode. An empty
-                            list removes all rules. Removing the field leaves the rules in force.
+                            rules replace the namespace's access rules. An empty list removes all rules.
+                            Removing the field leaves the rules in force.
                           items:
                             description: AccessRule gives every subject in who every
                               permission in may on all of keys.
@@ -2628,7 +2628,7 @@ spec:
                         sensitive:
                           description: |-
                             sensitive lists key prefixes that need a rule in every mode, and whose values
-                            clients hide. It needs spec.access. The operator adds prefixes and never removes one.
+                            clients hide. The operator adds prefixes and never removes one.
                           items:
                             maxLength: 512
                             type: string
@@ -2744,11 +2744,13 @@ spec:
               rule: '!has(self.client) || !has(self.client.plaintext) || self.client.plaintext
                 != ''Disabled'' || !has(self.tls) || !has(self.tls.mode) || self.tls.mode
                 != ''Disabled'''
-            - message: rules need access.mode; set it to Enforced, or to Report to
-                try them first
-              rule: (has(self.access) && has(self.access.mode)) || ((!has(self.access)
-                || !has(self.access.rules)) && (!has(self.store) || !has(self.store.namespaces)
-                || self.store.namespaces.all(n, !has(n.rules))))
+            - fieldPath: .backup.recipients
+              message: with encryption, backup needs recipients, or its files would
+                expose the data of the encrypted volumes; list a public key from age-keygen
+              optionalOldSelf: true
+              rule: '!has(self.encryption) || !has(self.backup) || self.backup.?recipients.orValue([]).size()
+                > 0 || (oldSelf.?backup.hasValue() && oldSelf.?backup.?recipients.orValue([]).size()
+                == 0)'
           status:
             default:
               learners: 0
@@ -3124,9 +3126,7 @@ spec:
                 maxLength: 260
                 type: string
               store:
-                description: |-
-                  store holds the store's settings as last reported. It is absent if the
-                  members' version doesn't report them.
+                description: store holds the store's settings as last reported.
                 properties:
                   featureLevel:
                     description: featureLevel is the store's feature level.

@@ -123,11 +123,12 @@ func wantedIdentitySecret(o *Observed, ring keyring, provider *admin.OIDC) *core
 	return secret
 }
 
-// UsesIdentity reports whether members verify ServiceAccount tokens. They start when spec.access is set, and an
-// annotation records that. They continue after spec.access is removed, because the store still enforces its
-// rules, and clients must still prove who they are.
+// UsesIdentity reports whether members verify ServiceAccount tokens. Every cluster starts with that, and an
+// annotation records it. A running cluster without the annotation starts only when spec.access is set, because that
+// restarts its pods.
 func (o *Observed) UsesIdentity() bool {
-	return o.Cluster.Spec.Access != nil || recordedAnnotation(o, v1.AnnotationIdentity) != ""
+	isNew := o.ConfigMap() == nil && o.StatefulSet() == nil
+	return isNew || o.Cluster.Spec.Access != nil || recordedAnnotation(o, v1.AnnotationIdentity) != ""
 }
 
 // KeySetDue reports whether to read the key set again. A read is due early if a member has seen a token with an

@@ -108,6 +108,7 @@ func TestAnUnknownKeyTriggersARateLimitedRead(t *testing.T) {
 func TestIdentityReadyFollowsTheMembersKeys(t *testing.T) {
 	w := identityWorld(t)
 	access := w.reportAccess()
+	access.DefaultMode = "enforced"
 	w.publish("")
 	w.expectCondition(v1.ConditionIdentityReady, "False", v1.ReasonKeysUnavailable)
 	w.expectCondition(v1.ConditionReady, "True", v1.ReasonAllGood)

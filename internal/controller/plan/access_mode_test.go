@@ -29,9 +29,7 @@ func (w *world) expectSetting(name, want string) {
 }
 
 func TestExistingClusterGetsMinimumModeThroughStore(t *testing.T) {
-	w := settledWorld(t, 3)
-	w.reportAccess()
-	w.expectCondition(v1.ConditionAccessGuarded, "False", v1.ReasonAccessOpen)
+	w := openWorld(t)
 	w.Cluster.Spec.Access = &v1.AccessSpec{Mode: ptr.To(v1.AccessEnforced)}
 	w.expectMessage(v1.ConditionAccessGuarded, "waits for the rollout")
 	w.run()

@@ -21,8 +21,6 @@ func backupWorld(t *testing.T) *world {
 	w.Cluster.Spec.Backup = &v1.BackupSpec{Schedule: "@hourly", To: v1.BackupLocation{ClaimName: "backups"}}
 	w.expectCondition(v1.ConditionBackupsCurrent, "False", v1.ReasonBackupPending)
 	w.run()
-	w.expectMessage(v1.ConditionBackupsCurrent, "Upgrade spec.image")
-	w.reportAccess()
 	cron := BackupChange(w.Observed, w.plan()).Apply
 	cron.SetCreationTimestamp(metav1.NewTime(w.Now))
 	w.apply(cron)

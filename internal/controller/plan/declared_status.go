@@ -3,13 +3,13 @@ package plan
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/admin"
 )
 
 // This file reports the syncs of declared.go in conditions, in status.access and in events.
@@ -128,22 +128,17 @@ func inspectionStatus(o *Observed, plan Plan) *v1.AccessStatus {
 	return nil
 }
 
-// describeUndeclaredMode returns a suffix for a condition's message if a minimum mode is in force without the spec.
+// describeUndeclaredMode returns a suffix for a condition's message if the mode report is in force without the spec.
 func describeUndeclaredMode(o *Observed, plan Plan) string {
-	if wantedMode(o) != "" {
+	// Any member will do, so that the message stays while the leader is briefly unreachable.
+	reports := func(member *admin.Status) bool {
+		return member.Access != nil && modeInForce(member.Access) == modeReport
+	}
+	if wantedMode(o) != "" || !slices.ContainsFunc(runningMembers(o, plan), reports) {
 		return ""
 	}
-	// Any member will do, so that the message stays while the leader is briefly unreachable.
-	for _, member := range runningMembers(o, plan) {
-		if member.Access != nil && modeInForce(member.Access) != modeOpen {
-			mode := modeInForce(member.Access)
-			specValue := strings.ToUpper(mode[:1]) + mode[1:]
-			return fmt.Sprintf("; the spec doesn't declare the minimum access mode %s, which stays in force. To keep it, "+
-				"set spec.access.mode: %s. Open ends it, and may let any client write. Even rules: [] needs a declared mode",
-				mode, specValue)
-		}
-	}
-	return ""
+	return "; the spec doesn't declare the minimum access mode report, which stays in force. A cluster that is rebuilt " +
+		"without its data would be Enforced. To keep the mode, set spec.access.mode: Report"
 }
 
 // prefixBytesShown limits a sensitive prefix in a message, so that the remedy still fits.

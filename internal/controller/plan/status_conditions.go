@@ -39,6 +39,7 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 	}
 	secured := tlsReady(o, plan.identity)
 	configured := debounce(storeConfigured(o, plan))
+	guarded := debounce(accessGuarded(o, plan))
 	volumes := explainVolumesReady(o, plan.identity)
 	volumes.Message += describeOwnedClaims(o)
 
@@ -55,6 +56,9 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 		parts = append(parts, secured)
 	}
 	parts = append(parts, configured)
+	if guarded.Reason == v1.ReasonAccessUndeclared {
+		parts = append(parts, guarded) // It comes last, so that it hides no fault or change.
+	}
 	ready := readyCondition(stalled, parts...)
 
 	conditions := []metav1.Condition{
@@ -70,7 +74,7 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 		debounce(reconcilingCondition(plan)),
 		stalled,
 		pausedCondition(o),
-		debounce(accessGuarded(o, plan)),
+		guarded,
 	}
 	if o.UsesIdentity() {
 		conditions = append(conditions, debounce(identityReady(o, plan)))

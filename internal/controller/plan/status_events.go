@@ -89,6 +89,7 @@ var lastingProblems = map[string]bool{
 	v1.ReasonQuotaNearlyUsed:  true,
 	v1.ReasonSettingsTooLarge: true,
 
+	v1.ReasonAccessUndeclared:   true,
 	v1.ReasonAccessRefused:      true,
 	v1.ReasonKeysUnavailable:    true,
 	v1.ReasonSignInUnavailable:  true,
@@ -100,6 +101,7 @@ var lastingProblems = map[string]bool{
 	v1.ReasonEncryptionNotStarted: true,
 	v1.ReasonKeySecretUnusable:    true,
 	v1.ReasonEncryptionKeyMissing: true,
+	v1.ReasonBackupsUnencrypted:   true,
 	v1.ReasonLeftoversRemain:      true,
 }
 
@@ -179,7 +181,7 @@ func StatusEvents(before, after v1.RaftClusterStatus) []Event {
 			continue
 		}
 		severity := corev1.EventTypeNormal
-		if current.Status != good {
+		if current.Status != good || isAlarming(current) {
 			severity = corev1.EventTypeWarning
 		}
 		message := fmt.Sprintf("%s is %s: %s", current.Type, current.Status, current.Message)

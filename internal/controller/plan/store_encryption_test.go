@@ -28,10 +28,9 @@ func (w *world) askForEncryption() {
 
 func TestEncryptionStartsOnlyWhenEveryPodCanStartWithTheKey(t *testing.T) {
 	for message, disturb := range map[string]func(*world){
-		"cfg-2 doesn't":  func(w *world) { delete(w.Reports, "cfg-2") },
-		"Secret keys":    func(w *world) { w.KeySecret = KeySecret{Problem: "it doesn't exist"} },
-		"MembersUpdated": func(w *world) { w.Cluster.Spec.Image.Reference = oldImage },
-		"Paused":         func(w *world) { w.Cluster.Spec.ReconcilePolicy = v1.ReconcilePaused },
+		"cfg-2 doesn't": func(w *world) { delete(w.Reports, "cfg-2") },
+		"Secret keys":   func(w *world) { w.KeySecret = KeySecret{Problem: "it doesn't exist"} },
+		"Paused":        func(w *world) { w.Cluster.Spec.ReconcilePolicy = v1.ReconcilePaused },
 	} {
 		w := settledWorld(t, 3)
 		w.askForEncryption()
@@ -41,13 +40,24 @@ func TestEncryptionStartsOnlyWhenEveryPodCanStartWithTheKey(t *testing.T) {
 		w.Cluster.Status = Status(w.Observed, w.plan())
 		w.run()
 		w.expectCondition(v1.ConditionEncryptionCurrent, "False", v1.ReasonEncryptionNotStarted)
-		if resources.HasEncryptionKeys(w.StatefulSet()) || (message != "MembersUpdated" && len(w.templates) != 1) {
+		if resources.HasEncryptionKeys(w.StatefulSet()) || len(w.templates) != 1 {
 			t.Errorf("%s: the pod template changed: %q", message, w.steps)
 		}
 		w.Cluster.Spec.Encryption = nil
 		if c := meta.FindStatusCondition(Status(w.Observed, w.plan()).Conditions, v1.ConditionEncryptionCurrent); c != nil {
 			t.Errorf("%s: the condition outlives the field: %v", message, c)
 		}
+	}
+}
+
+func TestEncryptionStartsAfterAnImageUpdate(t *testing.T) {
+	w := settledWorld(t, 3)
+	w.askForEncryption()
+	w.Cluster.Spec.Image.Reference = oldImage
+	w.expectMessage(v1.ConditionEncryptionCurrent, "Wait for MembersUpdated")
+	w.run()
+	if len(w.templates) != 3 || !resources.HasEncryptionKeys(w.StatefulSet()) {
+		t.Errorf("got the steps %q, want one rolling update for the image, and another for the keys", w.steps)
 	}
 }
 

@@ -63,6 +63,7 @@ type nodeConfig struct {
 	RecoverMember     string       `json:"recover-member,omitempty"`
 	IdentityFile      string       `json:"identity-file,omitempty"`
 	InitialAccessMode string       `json:"initial-access-mode,omitempty"`
+	Insecure          bool         `json:"insecure,omitempty"`
 	Console           *bool        `json:"console,omitempty"`
 	BackupTokenFile   string       `json:"backup-token-file,omitempty"`
 	RestoreTokenFile  string       `json:"restore-token-file,omitempty"`
@@ -131,6 +132,10 @@ func nodeConfigFile(in Input) string {
 // addFeatures adds the settings of the optional features.
 func (c *nodeConfig) addFeatures(in Input) {
 	c.InitialAccessMode = in.InitialAccessMode
+	if !in.Secured {
+		c.Insecure = true
+		c.OptionalSettings = append(c.OptionalSettings, "insecure")
+	}
 	if in.Restore == RestorePending {
 		c.RestoreMember = PodName(in.Cluster.Name, 0)
 		c.RestoreTokenFile = configDir + "/" + Restore.tokenPath()

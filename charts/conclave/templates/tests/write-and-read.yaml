@@ -13,6 +13,10 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   replicas: 1
+  store:
+    namespaces:
+      - name: helm-test
+        rules: [{who: [anonymous], may: [read, write], keys: [greeting]}]
   {{- with .Values.commonLabels }}
   inheritedMetadata:
     labels:

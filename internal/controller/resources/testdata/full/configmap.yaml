@@ -46,9 +46,12 @@ data:
     http: :8400
     initial-members: 3
     initial-state: existing
+    insecure: true
     log-format: json
     operator-token-file: /etc/conclave/operator/token
     ops: :8402
+    optional-settings:
+    - insecure
     peer: :8401
     snapshot-entries: 50000
 kind: ConfigMap

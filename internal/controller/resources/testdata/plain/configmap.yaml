@@ -45,9 +45,12 @@ data:
     http: :8400
     initial-members: 3
     initial-state: new
+    insecure: true
     log-format: json
     operator-token-file: /etc/conclave/operator/token
     ops: :8402
+    optional-settings:
+    - insecure
     peer: :8401
     snapshot-entries: 50000
 kind: ConfigMap

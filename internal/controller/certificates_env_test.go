@@ -194,6 +194,7 @@ func TestRenewalSurvivesFaultsOfEveryCall(t *testing.T) {
 		r := &Reconciler{
 			Client: f.client(api, true), Live: f.client(api, false), Members: faultyMembers{c.members, f},
 			Events: &events.FakeRecorder{}, DefaultImage: fixture.Image, Now: func() time.Time { return now },
+			signingKeys: keySource{last: publishedKeys()},
 		}
 		pass := func(ctx context.Context) error {
 			_, err := r.Reconcile(ctx, ctrl.Request{NamespacedName: client.ObjectKeyFromObject(cluster)})

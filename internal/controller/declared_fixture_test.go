@@ -2,7 +2,6 @@ package controller
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
@@ -99,9 +98,6 @@ func (f *storeFixture) restartOperator() {
 	f.operator.Stores = f
 	f.operator.Events = f.recorder
 	f.operator.Now = func() time.Time { return f.now }
-	keys, err := plan.NewKeySet("issuer", []json.RawMessage{[]byte(`{"kid":"a"}`)}, f.now)
-	f.must(err)
-	f.operator.signingKeys.last = plan.KeySetRead{KeySet: keys, Tried: f.now.Add(24 * time.Hour)}
 }
 
 // Status adds the real store to the simulated member's status.

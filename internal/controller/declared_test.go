@@ -260,15 +260,29 @@ func TestReadyNamesWhatStaysInForceUntilItsRemedy(t *testing.T) {
 	f.commit("access: {}")
 	f.restartOperator()
 	f.poll()
-	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, "members are ready", "mode enforced", "store-wide", rules, prefix)
-	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, "set spec.access.mode: Enforced", "any client write")
+	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, "members are ready", "store-wide", rules, prefix)
 	f.expectText("new revisions", f.revision()-before, "0")
 
 	f.commit("access: {mode: Open, rules: []}, " + namespacesSpec("shop, rules: []"))
 	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, prefix)
-	f.commit("access: {}")
+	f.commit("access: {mode: Open}")
 	f.setByHand("shop", "sensitive: []")
 	f.poll()
 	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, "match the spec")
 	f.expectText("status.access", f.resource().Status.Access, "<nil>")
+}
+
+func TestRulesWithoutAModeLeaveTheStoreOpen(t *testing.T) {
+	f := newStoreFixture(t)
+	f.commit(namespacesSpec("shop, " + readRules("ann")))
+	f.expectText("rules of shop", len(f.document("shop").Rules), "1")
+	f.expectServed("bob", "shop", true)
+	f.expectReason(v1.ConditionReady, v1.ReasonAccessUndeclared, "spec.access.mode")
+	f.expectEvents(1, "Warning AccessUndeclared")
+
+	f.commit(enforcedSpec("shop, " + readRules("ann")))
+	f.commit(namespacesSpec("shop, " + readRules("bob")))
+	f.expectServed("ann", "shop", false)
+	f.expectServed("bob", "shop", true)
+	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, "match the spec")
 }

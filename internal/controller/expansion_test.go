@@ -96,6 +96,7 @@ func TestVolumesGrowDespiteFaultsOfEveryCall(t *testing.T) {
 			r := &Reconciler{
 				Client: f.client(api, true), Live: f.client(api, false), Members: faultyMembers{members, f},
 				Events: &events.FakeRecorder{}, DefaultImage: fixture.Image,
+				signingKeys: keySource{last: publishedKeys()},
 			}
 			g := &group{}
 			passes := func(oneIn int) {
@@ -166,6 +167,7 @@ func TestRejectedExpansionBlocksNothing(t *testing.T) {
 		Members:      members,
 		Events:       &events.FakeRecorder{},
 		DefaultImage: fixture.Image,
+		signingKeys:  keySource{last: publishedKeys()},
 		Now:          func() time.Time { return now },
 	}
 	g := &group{}

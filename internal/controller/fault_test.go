@@ -224,6 +224,7 @@ func TestScalingSurvivesFaultsOfEveryCall(t *testing.T) {
 			r := &Reconciler{
 				Client: f.client(api, true), Live: f.client(api, false), Members: faultyMembers{members, f},
 				Events: &events.FakeRecorder{}, DefaultImage: fixture.Image,
+				signingKeys: keySource{last: publishedKeys()},
 			}
 			g := &group{}
 			var last error
@@ -287,6 +288,7 @@ func TestStaleCacheChangesNoVoter(t *testing.T) {
 				Members:      members,
 				Events:       &events.FakeRecorder{},
 				DefaultImage: fixture.Image,
+				signingKeys:  keySource{last: publishedKeys()},
 			}
 			g := &group{}
 			passes := func(until string) {

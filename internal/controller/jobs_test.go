@@ -72,9 +72,6 @@ func TestBackupsCurrentNamesMissingObjectsBeforeAnyRun(t *testing.T) {
 		reconcile()
 	}
 	c.start()
-	leader := c.reportOf(0)
-	leader.Access = &admin.Access{}
-	c.members.set(c.url(0), leader)
 	awaitMessage(`PersistentVolumeClaim "backups" not found`)
 	c.awaitCondition(v1.ConditionReady, "True", v1.ReasonAllGood)
 
@@ -102,9 +99,6 @@ func TestTheBackupCronJobFollowsTheSpec(t *testing.T) {
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Backup: &v1.BackupSpec{Schedule: "@daily", To: backupClaim}})
 	c.createBackupPVC()
 	c.start()
-	leader := c.reportOf(0)
-	leader.Access = &admin.Access{}
-	c.members.set(c.url(0), leader)
 	c.patchSpec(`{"backup":{"schedule":"61 * * * *"}}`)
 	c.awaitCondition(v1.ConditionBackupsCurrent, "False", v1.ReasonBackupNotScheduled)
 	c.awaitCondition(v1.ConditionReady, "True", v1.ReasonAllGood)
@@ -182,7 +176,7 @@ func TestAnOperatorWithTheReleasedRightsAndSchemaManagesClusters(t *testing.T) {
 
 	const schema = "/spec/versions/0/schema/openAPIV3Schema/properties/"
 	patch := []string{`{"op":"replace","path":"` + schema + `status/properties/conditions/maxItems","value":16}`}
-	// This validation rule refers to spec.access.
+	// This validation rule refers to spec.backup.
 	patch = append(patch, `{"op":"remove","path":"`+schema+`spec/x-kubernetes-validations/1"}`)
 	for _, field := range []string{
 		"spec.access", "spec.backup", "spec.bootstrap", "spec.client.console", "status.backup", "status.restore",

@@ -69,6 +69,7 @@ func (m *crashRunner) newOperator() {
 		Members:      crashingMembers{m},
 		Events:       &events.FakeRecorder{},
 		DefaultImage: fixture.Image,
+		signingKeys:  keySource{last: publishedKeys()},
 	}
 }
 

@@ -57,6 +57,7 @@ func TestMetricsExportConditions(t *testing.T) {
 	want := []string{
 		"Available cfg prod 1", "Available ill prod -1",
 		"CapacityAtRisk cfg prod -1", "CapacityAtRisk ill prod -1",
+		"IdentityReady cfg prod -1", "IdentityReady ill prod -1",
 		"Ready cfg prod 1", "Ready ill prod -1",
 		"Stalled cfg prod 0", "Stalled ill prod 0",
 		"VolumesReady cfg prod 1", "VolumesReady ill prod 1",

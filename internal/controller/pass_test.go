@@ -1,8 +1,10 @@
 package controller
 
 import (
+	"encoding/json"
 	"errors"
 	"testing"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -17,6 +19,15 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
+// publishedKeys returns a read of the signing keys that never gets old, for an operator that can't read them.
+func publishedKeys() plan.KeySetRead {
+	keys, err := plan.NewKeySet("issuer", []json.RawMessage{[]byte(`{"kid":"a"}`)}, time.Now())
+	if err != nil {
+		panic(err)
+	}
+	return plan.KeySetRead{KeySet: keys, Tried: time.Now().AddDate(100, 0, 0)}
+}
+
 // reconciler makes one whose passes a test calls itself. It reads live.
 func (c *fakeCluster) reconciler() *Reconciler {
 	return &Reconciler{
@@ -25,6 +36,7 @@ func (c *fakeCluster) reconciler() *Reconciler {
 		Members:      c.members,
 		Events:       events.NewFakeRecorder(100),
 		DefaultImage: fixture.Image,
+		signingKeys:  keySource{last: publishedKeys()},
 	}
 }
 

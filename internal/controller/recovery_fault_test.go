@@ -165,6 +165,7 @@ func TestRecoverySurvivesFaultsOfEveryCall(t *testing.T) {
 			r := &Reconciler{
 				Client: f.client(api, true), Live: f.client(api, false), Members: faultyMembers{members, f},
 				Events: &events.FakeRecorder{}, DefaultImage: fixture.Image,
+				signingKeys: keySource{last: publishedKeys()},
 			}
 			pass := func() error {
 				_, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(cluster)})

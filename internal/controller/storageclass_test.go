@@ -118,6 +118,7 @@ func TestWrongStorageClassIsCorrectedBeforeThereIsAVolume(t *testing.T) {
 					r := &Reconciler{
 						Client: f.client(api, true), Live: f.client(api, false), Members: faultyMembers{members, f},
 						Events: &events.FakeRecorder{}, DefaultImage: fixture.Image,
+						signingKeys: keySource{last: publishedKeys()},
 					}
 					passes := func(oneIn int, then func()) {
 						f.oneIn = oneIn

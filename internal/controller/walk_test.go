@@ -183,6 +183,7 @@ func TestRandomEditsNeverHarmAClusterOnAnAPIServer(t *testing.T) {
 					Members:      w.nodes,
 					Events:       &events.FakeRecorder{},
 					DefaultImage: fixture.Image,
+					signingKeys:  keySource{last: publishedKeys()},
 				}
 			})
 			w.take(*walkSteps, 0)

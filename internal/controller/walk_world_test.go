@@ -327,6 +327,7 @@ func inMemory(api client.WithWatch) func(*walk) *Reconciler {
 		return &Reconciler{
 			Client: w.faults.client(api, true), Live: w.faults.client(api, false), Members: w.nodes,
 			Events: &events.FakeRecorder{}, DefaultImage: fixture.Image,
+			signingKeys: keySource{last: publishedKeys()},
 		}
 	}
 }

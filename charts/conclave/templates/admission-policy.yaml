@@ -104,7 +104,7 @@ spec:
       !sets.contains(variables.after[variables.names.indexOf(entry.name)].?sensitive.orValue([]), entry.sensitive)))
   validations:
   - expression: "oldObject.?spec.?access.?mode.orValue('Open') == 'Open' || object.?spec.?access.?mode.hasValue()"
-    message: "The edit is accepted, but the removed mode stays in force. To keep it, declare it again. Even rules: [] needs a declared mode. To end it, set spec.access.mode: Open, which may let any client write"
+    message: "The edit is accepted, but the removed mode stays in force. To end it, set spec.access.mode: Open, which may let any client write"
   - expression: "size(oldObject.?spec.?access.?rules.orValue([])) == 0 || object.?spec.?access.?rules.hasValue()"
     message: "The edit is accepted, but the removed store-wide rules stay in force. To end them, set spec.access.rules: []"
   - expression: "size(variables.keepRules) == 0"

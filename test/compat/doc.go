@@ -12,25 +12,27 @@
 //	testdata/protect    the folder of conclave protect, with the manifests that it was generated for
 //	testdata/postrender the output of conclave protect --post-render, with its input
 //	testdata/templates  the same with --copy-per-template
-//	testdata/surface    what programs, scripts and manifests may depend on, one fact a line
+//	testdata/surface    the latest release's documented names, one fact a line
 //
-// make test checks the fixtures of the newest release and every release's surface. make ci also checks the older
-// fixtures.
+// make test checks the surface and the fixtures of the latest release. make ci also checks the older fixtures.
 //
 // A store measures age by the elapsed time in its log, so idempotency keys and
 // history don't expire in a fixture. An encrypted fixture holds its key.
 //
-// A new surface fact passes; a missing or changed one fails. Edit a line only for a
-// change that breaks nobody, such as a raised limit.
+// A new surface fact passes; a missing or changed one fails. Edit a line only for a change that breaks nobody, such
+// as a raised limit, or for a break whose upgrade step is in the changelog.
 //
 // With -record, each test first records a new fixture. For a new feature level, add its
 // writes to writeScenario and record the work tree:
 //
-//	go test ./test/compat -short -record level9 -run 'Stores|Backups|Copies'
+//	go test ./test/compat -short -record level10 -run 'Stores|Backups|Copies'
 //
-// Right after a release, add it to release.All and record it with its own programs:
+// Right after a release, add it to release.All and record it with its own programs. That replaces the
+// surface:
 //
-//	go test ./test/compat -short -record 0.11.0
+//	go test ./test/compat -short -record 0.12.0
+//
+// Also set release and release_commit in test/e2e/kube.sh.
 //
 // Clusters of mixed versions are tested in test/e2e/process/upgrade_test.go.
 package compat

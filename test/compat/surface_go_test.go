@@ -4,15 +4,11 @@ import (
 	"fmt"
 	"go/types"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
 	"golang.org/x/tools/go/packages"
 )
-
-// growing lists the constants that name the newest level or protocol. Their values may change.
-var growing = []string{"pkg/config.FeatureLevel", "pkg/raft/wire.MaxProtocol"}
 
 // A goAPI collects the facts of exported names.
 type goAPI struct {
@@ -64,10 +60,7 @@ func goFacts(exported goExports, released facts) facts {
 func (a goAPI) add(name string, object types.Object) {
 	switch object := object.(type) {
 	case *types.Const:
-		a.facts[name] = "const " + a.text(object.Type())
-		if !slices.Contains(growing, name) {
-			a.facts[name] += " = " + object.Val().ExactString()
-		}
+		a.facts[name] = "const " + a.text(object.Type()) + " = " + object.Val().ExactString()
 	case *types.Var:
 		a.facts[name] = "var " + a.text(object.Type())
 	case *types.Func:

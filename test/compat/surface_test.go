@@ -72,30 +72,22 @@ func TestReleasedSurfaceIsKept(t *testing.T) {
 	root := sourceRoot(t)
 	hold := func(name string, read func(t *testing.T, released facts) facts) {
 		t.Run(name, func(t *testing.T) {
+			path := filepath.Join("testdata", "surface", name+".txt")
 			if recorded.release != nil { // A list of the work tree would hide its breaks.
-				writeFile(t, filepath.Join("testdata", "surface", recorded.name, name+".txt"), read(t, nil).String())
+				writeFile(t, path, read(t, nil).String())
 			}
-			paths, _ := filepath.Glob(filepath.Join("testdata", "surface", "*", name+".txt"))
-			if len(paths) == 0 {
-				t.Fatalf("no release has recorded %s", name)
+			released := parseFacts(readFile(t, path))
+			if len(released) == 0 {
+				t.Fatalf("%s is empty", path)
 			}
-			var current facts
-			for _, path := range paths {
-				released := parseFacts(readFile(t, path))
-				if len(released) == 0 {
-					t.Fatalf("%s is empty", path)
-				}
-				if current == nil || name == "go" { // Go types are spelled as each release named them.
-					current = read(t, released)
-				}
-				if found := breaks(released, current); len(found) > 0 {
-					t.Errorf("users of the release depend on these lines of %s; restore them (see doc.go):\n%s",
-						path, strings.Join(found, "\n"))
-				}
+			if found := breaks(released, read(t, released)); len(found) > 0 {
+				t.Errorf("users of the release depend on these lines of %s; restore them (see doc.go):\n%s",
+					path, strings.Join(found, "\n"))
 			}
 		})
 	}
-	exported := loadExports(t, root, "./pkg/...", "./api/...")
+	// The manual shows only the client, whose signatures have the types of pkg/access.
+	exported := loadExports(t, root, "./pkg/client", "./pkg/access")
 	hold("go", func(_ *testing.T, released facts) facts { return goFacts(exported, released) })
 	for name, read := range map[string]func(*testing.T, string) facts{
 		"commands": commandFacts, "exit-codes": exitCodeFacts, "client-port": clientPortFacts, "ops-port": opsPortFacts,

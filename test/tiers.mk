@@ -240,7 +240,7 @@ $(call in-both,kube): build bin/writer $(KUBE) $(SIGNING_TOOLS)
 # The oldest Kubernetes that the chart allows. test/dist compares this version with the chart's.
 OLDEST_KUBERNETES := 1.32
 OLDEST_PROGRAMS   := bin/kubernetes-$(OLDEST_KUBERNETES)
-OLDEST_ROWS       := follow the README|upgrade from 0.11.0|restore from a volume claim
+OLDEST_ROWS       := follow the README|upgrade from the last release|restore from a volume claim
 $(OLDEST_PROGRAMS):
 	micromamba create --yes --quiet --prefix $(CURDIR)/$@ --channel conda-forge \
 		$(foreach part,server node client,kubernetes-$(part)=$(OLDEST_KUBERNETES))

@@ -102,6 +102,9 @@ var testSupport = Rules{
 		May: []string{"std", "./internal/node/httpapi", "./internal/node/rollout/readertable", "./pkg/config",
 			"./test/harness/..."},
 	},
+	"test/harness/oldstore": {
+		May: []string{"std", "./internal/feature", "./pkg/config", "./pkg/raft", "./pkg/raft/badgerlog"},
+	},
 	"test/harness/widestore": {
 		May: []string{"std", "./internal/node/httpapi", "./internal/node/identity", "./pkg/access", "./pkg/config",
 			"./test/harness/..."},

@@ -79,14 +79,6 @@ test('a revert skips a key that changed again, and needs only the rollback permi
   await click(limited, 'Revert');
   await see(limited, `Reverted revision ${later}`);
   assert.deepEqual(await values('undo'), { a: '1', b: '2' });
-
-  const older = { ...await read('cluster'), featureLevel: 4 };
-  await limited.route(/v1\/cluster/, (route) => route.fulfill({ json: older, headers: { 'Conclave-Revision': '1' } }));
-  await limited.reload();
-  await see(limited.locator('#health'), 'conclave');
-  await limited.getByRole('button', { name: /^Revert revision/ }).first().click();
-  await see(limited, 'This revert needs feature level 5');
-  assert.equal(await control(limited, 'Revert').count(), 0);
 });
 
 test('the tray survives a reload, shows findings and conflicts, and publishes only ticked keys', async (t) => {

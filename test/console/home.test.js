@@ -91,14 +91,14 @@ test('the list expands, filters and links to a channel', async (t) => {
   await page.waitForURL(/#\/rollouts\/service-123\/\?channel=prod$/);
 });
 
-test('Home follows the pages of the list, and keeps it while a member of 0.6.0 answers', async (t) => {
+test('Home follows the pages of the list, and keeps it if a refresh fails', async (t) => {
   const page = await visit(t, { failedRequests: /404/ });
   await page.route(/v1\/channels\?/, (route) => route.continue({ url: route.request().url().replace('limit=1000', 'limit=250') }));
   await page.reload();
   await see(page, 'Show all 300 services');
   await page.route(/v1\/channels\?/, (route) => route.continue({ url: `${cluster.url}/v1/unknown` }));
   await commit(cluster, nameOf(1), { other: '1' });
-  await see(page, 'runs 0.6.0 or older');
+  await see(page, "The list of services can't be updated");
   await see(page, 'Show all 300 services');
 });
 

@@ -144,15 +144,6 @@ test('an overlay beyond the end of the listing still counts', async (t) => {
   await shows(await open(t, browser, `${cluster.url}/console/#/environments/long/`), 'pool', '16');
 });
 
-test('with a member that predates pairs, the page says so and lists each file', async (t) => {
-  await deploy('old', LAYOUTS.spring);
-  const page = await open(t, browser, `${cluster.url}/console/`, { failedRequests: /404/ });
-  await page.route('**/v1/pairs/**', (route) => route.continue({ url: route.request().url().replace('/pairs/', '/unknown/') }));
-  await go(page, '#/environments/old/');
-  await see(page, 'because the member is too old');
-  assert.equal(await page.locator('tr.file').count(), 3);
-});
-
 test('a busy member leaves the pairs unknown, so no page claims what readers get', async (t) => {
   await deploy('busy', LAYOUTS.spring);
   const page = await open(t, browser, `${cluster.url}/console/`, { failedRequests: /429/ });
@@ -160,7 +151,11 @@ test('a busy member leaves the pairs unknown, so no page claims what readers get
     status: 429, contentType: 'application/problem+json', json: { status: 429, title: 'Busy', detail: 'Retry later.' },
   }));
   await go(page, '#/effective/busy/production/');
-  await see(page, 'because the member is too old or busy');
+  await see(page, 'because the member is busy');
+  await go(page, '#/environments/busy/');
+  await see(page, 'because the member is busy');
+  assert.equal(await page.locator('tr.file').count(), 3);
+  await go(page, '#/effective/busy/production/');
 
   await commit(cluster, 'busy', { 'base/application.yaml': yaml({ pool: 9, retries: 7 }) });
   await go(page, '#/keys/busy/base/application.yaml');

@@ -52,13 +52,7 @@ export function diagnose({ name, ready, notReadyReason, leader, members, limits 
     } else if (member.stale) {
       findings.push(staleFinding(member));
     }
-    if (nearlyFull(member.memoryBytes, member.memoryLimitBytes)) {
-      findings.push(shortageFinding(member, 'memory', 'Raise its memory limit'));
-    }
-    // The limits include the disks, but a node of 0.9.0 or older sends none.
-    if (!limits && nearlyFull(member.diskBytes, member.diskLimitBytes)) {
-      findings.push(shortageFinding(member, 'disk space', 'Enlarge its volume'));
-    }
+    if (nearlyFull(member.memoryBytes, member.memoryLimitBytes)) findings.push(memoryFinding(member));
   }
   findings.push(...limitFindings(limits ?? []));
   if (findings.length > 0) return findings;
@@ -138,10 +132,10 @@ const capitalized = (/** @type {string} */ text) => text.charAt(0).toUpperCase()
 
 const nearlyFull = (bytes = 0, limit = 0) => limit > 0 && bytes >= NEARLY_FULL * limit;
 
-/** @param {Member} member @param {string} resource @param {string} remedy @returns {Finding} */
-function shortageFinding({ name }, resource, remedy) {
+/** @param {Member} member @returns {Finding} */
+function memoryFinding({ name }) {
   return {
-    tone: 'warn', title: `${name} is short of ${resource}`, advice: `${remedy}, or keep less history.`,
+    tone: 'warn', title: `${name} is short of memory`, advice: 'Raise its memory limit, or keep less history.',
     command: 'conclave settings set --help'
   };
 }

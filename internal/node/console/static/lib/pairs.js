@@ -14,13 +14,13 @@ import { parametersOf } from './render.js';
 /** A pair, and the environment that has it. @typedef {Pair & {stack: Stack}} StackPair */
 
 /**
- * The statuses that leave the pairs unknown: the member predates the route (404), the release doesn't hold the layers
- * (400 or 404), the layers have too many keys (413), or the member is busy (429 or 503).
+ * The statuses that leave the pairs unknown: the release doesn't hold the layers (400 or 404), the layers have
+ * too many keys (413), or the member is busy (429 or 503).
  */
 const UNKNOWN_STATUSES = [400, 404, 413, 429, 503];
 
 export const UNKNOWN_PAIRS = 'Files that are named for their layer, such as app-prod.yaml, are not merged into their '
-  + 'base here, because the member is too old or busy, or the layers have too many keys.';
+  + 'base here, because the member is busy, or the layers have too many keys.';
 
 /**
  * Returns a warning if a render merges a pair in another order than its framework does, or else ''. A render goes by

@@ -1,5 +1,4 @@
 // Checks and publishes the tray's items (the user's pending changes) as one transaction.
-import { supportsMessages } from './cluster.js';
 import { Problem, messageHeader, request } from './http.js';
 import { syntaxOf } from './outline.js';
 import { writeKey } from './store.js';
@@ -21,8 +20,8 @@ const transaction = (items) => ({
   then: items.map(({ key, value }) => (value ? { op: 'put', key, ...value } : { op: 'delete', key })),
 });
 
-/** Replaces a message's control characters with spaces. It returns '' if the store doesn't support messages. */
-const sanitizeMessage = (message = '') => (supportsMessages() ? message.replace(/\p{Cc}/gu, ' ').trim() : '');
+/** Replaces a message's control characters with spaces. */
+const sanitizeMessage = (message = '') => message.replace(/\p{Cc}/gu, ' ').trim();
 
 /** Returns the header that records a user's message in the history of a write. @param {string} [message] */
 export const reasonHeader = (message) => messageHeader(sanitizeMessage(message));

@@ -1,5 +1,4 @@
 // Reverts one revision. Where possible, the user reviews and publishes the revert in the tray like any other change.
-import { supportsMessages } from '../lib/cluster.js';
 import { h } from '../lib/dom.js';
 import { count } from '../lib/format.js';
 import { Problem, get, postDryRun } from '../lib/http.js';
@@ -86,11 +85,8 @@ function revertWithoutTray(namespace, revision, { changes, changed, conflicts = 
     announceWrite(namespace, changes, `Reverted revision ${revision}`, input.value);
   }
   // The notice that says why the revert is impossible, or false. With a blocker, the dialog has no Revert button.
-  const blocker = conflicts > 0
-    ? notice('danger', `${count(conflicts, 'key')} changed again later`,
-      h('p', {}, `Revert the later changes first, starting with ${changes[0].key}.`))
-    : !supportsMessages() && notice('danger', 'This revert needs feature level 5',
-      h('p', {}, 'Ask an admin to raise the level, or use "Roll back to here" under History.'));
+  const blocker = conflicts > 0 && notice('danger', `${count(conflicts, 'key')} changed again later`,
+    h('p', {}, `Revert the later changes first, starting with ${changes[0].key}.`));
   openDialog(`Revert revision ${revision}`, [
     blocker || field('Message', input),
     h('p', { class: 'muted' }, `The revert changes ${count(changed, 'key')} in one revision.`,

@@ -1,5 +1,4 @@
 // The drawer in which the user reviews pending changes, and publishes the ticked ones as one transaction.
-import { supportsMessages } from '../lib/cluster.js';
 import { fill, h, refill } from '../lib/dom.js';
 import { childController, on } from '../lib/events.js';
 import { count } from '../lib/format.js';
@@ -80,9 +79,7 @@ class Drawer {
       this.list,
       h('form', { class: 'stack tight', onsubmit: (event) => this.submit(event) },
         this.status,
-        supportsMessages()
-          ? field('Message', this.message)
-          : h('p', { class: 'muted small' }, 'Messages need feature level 5.'),
+        field('Message', this.message),
         clusterLine(),
         h('div', { class: 'row' }, this.summary, button('Discard all', () => this.discard(), 'quiet'), this.confirm)));
   }

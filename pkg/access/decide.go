@@ -139,11 +139,6 @@ func (p *Policy) rulesFor(namespace string) [2][]Rule {
 	return [2][]Rule{nil, p.store.Rules}
 }
 
-// Includes is Matches with a caller that has no teams.
-func (p *Policy) Includes(subjects []string, who string) bool {
-	return p.matches(subjects, &Caller{Name: who})
-}
-
 // Matches reports whether one of the subjects names the caller, as in a rule's Who.
 func (p *Policy) Matches(subjects []string, caller Caller) bool { return p.matches(subjects, &caller) }
 

@@ -178,7 +178,7 @@ func TestADecisionNamesItsRuleAndAllocatesNothing(t *testing.T) {
 			t.Errorf("%s: rule %q with %v allocations, want %q with none", key, got.Rule(), allocations, want)
 		}
 	}
-	if got := policy.Groups("user:u"); !slices.Equal(got, []string{"g"}) {
+	if got := policy.GroupsOf(Caller{Name: "user:u"}); !slices.Equal(got, []string{"g"}) {
 		t.Errorf("groups %v", got)
 	}
 }

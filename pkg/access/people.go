@@ -66,20 +66,6 @@ func (t Teams) subjects() iter.Seq[string] {
 	}
 }
 
-// NamesPeople reports whether the document has a subject person:NAME or team:NAME.
-func (d *Document) NamesPeople() bool {
-	fromProvider := func(who string) bool {
-		return strings.HasPrefix(who, PersonPrefix) || strings.HasPrefix(who, TeamPrefix)
-	}
-	for _, members := range d.Groups {
-		if slices.ContainsFunc(members, fromProvider) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(d.Rules, func(r Rule) bool { return slices.ContainsFunc(r.Who, fromProvider) }) ||
-		slices.ContainsFunc(d.Revocations, func(r Revocation) bool { return fromProvider(r.Who) })
-}
-
 // checkPerson validates a person's name. It is strict because the name is recorded as the author of writes, and
 // appears in logs and terminals.
 func checkPerson(name string) error {

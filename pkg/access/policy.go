@@ -125,9 +125,6 @@ func (r *Revocation) namesCaller(c *Caller) bool {
 	return isPerson && subjectMatchesFold(r.Who, c)
 }
 
-// Groups is GroupsOf with a caller that has no teams.
-func (p *Policy) Groups(who string) []string { return p.GroupsOf(Caller{Name: who}) }
-
 // GroupsOf returns the sorted names of the groups that include the caller or one of its teams.
 func (p *Policy) GroupsOf(caller Caller) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.store.Groups)), func(group string) bool {

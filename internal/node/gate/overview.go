@@ -54,7 +54,7 @@ type ChannelSummary struct {
 	// same release recorded. It is a flag, not a list of the differences. A list could name a layer that the channel no
 	// longer has, and the caller's permission was checked only for the current layers.
 	PendingLayers bool
-	// Readers is nil if the leader didn't answer, or is too old to count them.
+	// Readers is nil if the leader didn't answer.
 	Readers *readertable.Summary
 }
 

@@ -62,12 +62,6 @@ func appMay(key string, rights ...access.Right) []access.Rule {
 // protect sets the store's document: a mode, appToken for an hour, and its permissions everywhere.
 func (a *api) protect(mode access.Mode, rights ...access.Right) {
 	a.t.Helper()
-	if a.store.Current().Settings.FeatureLevel < 3 {
-		if _, err := a.store.PutSettings(a.t.Context(),
-			config.PutSettings{Settings: config.Settings{FeatureLevel: 3}}); err != nil {
-			a.t.Fatal(err)
-		}
-	}
 	token := access.Token{
 		Name:    "app",
 		SHA256:  access.HashToken(appToken),

@@ -80,7 +80,6 @@ func TestWatchesAndWaitsEndOnLossOfNamespaceRule(t *testing.T) {
 func TestChannelWaitEndsOnLossOfNamespaceRule(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := newEnforcedAPI(t)
-		a.do(as(adminToken, jsonPut("/v1/settings", `{"featureLevel":8}`))).want(t, 200, "-")
 		a.put("base/k", "1")
 		a.do(as(adminToken, jsonPut(prodChannel, `{"layers":["base/"]}`)))
 		a.do(as(adminToken, rolloutOf("prod", `"start"`)))

@@ -207,24 +207,20 @@ func bodyProbes() (list []probe) {
 	add("batch items", 400, "malformed", func(i int) request {
 		return jsonPost("/v1/batch", `{"items":[`+each(i, func(int) string { return `{"namespace":"pay","key":"a"}` })+`]}`)
 	}, 256)
-	add("the same below feature level 4", 400, "invalid_transaction", func(i int) request {
+	add("operations or conditions per transaction", 400, "invalid_transaction", func(i int) request {
 		return txnPost(`"then":[` + each(i, func(k int) string { return fmt.Sprintf(`{"op":"get","key":"k%d"}`, k) }) + `]`)
-	}, 128)
-	add("the same below feature level 4", 400, "invalid_transaction", func(i int) request {
+	}, 1000)
+	add("operations or conditions per transaction", 400, "invalid_transaction", func(i int) request {
 		return txnPost(`"if":[` + each(i,
 			func(k int) string { return fmt.Sprintf(`{"key":"k%d","exists":false}`, k) }) + `],"then":[{"op":"get","key":"a"}]`)
-	}, 128)
+	}, 1000)
 	return list
 }
 
 // testedElsewhere maps the limits that a single request can't reach to their tests, here or in pkg/config.
 var testedElsewhere = map[string]string{
-	"operations or conditions per transaction": "TestTheTransactionLimitFollowsTheLevel",
-
 	"releases per namespace":                  "TestTheLimitsOfANamespaceFollowTheLevel",
-	"releases below feature level 7":          "TestReleasesStopAtTheirLimits",
 	"channels per namespace":                  "TestTheLimitsOfANamespaceFollowTheLevel",
-	"channels below feature level 7":          "TestChannelLimits",
 	"schemas per namespace":                   "TestStoredDataLimitsAreExact",
 	"idempotency keys per namespace":          "TestIdempotencyRecordLimitPerNamespace",
 	"keys per revision":                       "TestStoredDataLimitsAreExact",

@@ -189,10 +189,9 @@ func FuzzPatch(f *testing.F) {
 // fuzzAPI returns an API whose store has one key. It delivers no changes, so
 // nothing has to be stopped.
 func fuzzAPI(t *testing.T) *api {
-	state := config.NewState()
-	a := &api{t: t, fake: &fakeReplicator{state: state}}
+	a := &api{t: t, fake: newFakeReplicator(t)}
 	var err error
-	if a.store, err = config.NewStore(state, a.fake, config.StoreOptions{}); err != nil {
+	if a.store, err = config.NewStore(a.fake.state, a.fake, config.StoreOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	if a.handler, err = httpapi.New(httpapi.Options{Store: a.store, Cluster: fakeStatus{}}); err != nil {

@@ -48,7 +48,6 @@ func TestUnreadPreviewsOfRevertsAreLimitedAndBlockNoRevert(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a, resume := newAPI(t, nil), make(chan struct{})
 		defer close(resume)
-		withReasons(a)
 		body := fmt.Sprintf(`{"revision":%d}`, a.put("a", "1"))
 		post := func(w http.ResponseWriter, query string) {
 			r := httptest.NewRequest("POST", "http://localhost/v1/revert/pay"+query, strings.NewReader(body))

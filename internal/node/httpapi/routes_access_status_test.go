@@ -108,8 +108,6 @@ func accessCases() (list []statusCase) {
 		q.header = []string{"Content-Encoding: gzip"}
 		add(415, "unsupported_encoding", q)
 	}
-	prepare = nil
-	add(409, "feature_level", append(puts("{}"), jsonPut("/v1/access?dry-run=1", "{}"))...)
 	prepare = func(a *api) { withDocuments(a); a.setAccess("pay", access.Document{Mode: access.Report}) }
 	add(400, "invalid_access_document", deleteOf("/v1/access/pay"), deleteOf("/v1/access/pay?dry-run=1"))
 	prepare = func(a *api) {

@@ -25,14 +25,8 @@ func (r review) events(who, query string) string {
 	return strings.Join(lines, "\n")
 }
 
-func newReviewWithEvents(t *testing.T) review {
-	r := newReview(t)
-	r.ok("admin", jsonPut("/v1/settings", `{"featureLevel":6}`))
-	return r
-}
-
 func TestTheFeedSaysWhoMovedARolloutAndWhy(t *testing.T) {
-	r := newReviewWithEvents(t)
+	r := newReview(t)
 	for _, name := range []string{"one", "two", "three"} {
 		r.ok("a", writeOf("app/k", name))
 		r.ok("a", jsonPut("/v1/releases/pay/"+name, `{"prefix":"app/"}`))
@@ -50,7 +44,8 @@ func TestTheFeedSaysWhoMovedARolloutAndWhy(t *testing.T) {
 	r.ok("a", actionOf("promote"))
 	r.ok("b", jsonPost(liveRollout, `{"action":"undo"}`, "Conclave-Reason: errors%20rose"))
 	r.ok("a", jsonPost(liveRollout, `{"action":"hold","reason":"restored"}`))
-	want := `started+waiting|token:a|try one|channel live: release one began its rollout and waits for approval
+	want := `policy|admin||policy of channel live: created; steps 1,100%; bake 0s; added approvers group:pay
+started+waiting|token:a|try one|channel live: release one began its rollout and waits for approval
 approved+completed|token:viewer|it is the channel's first release|channel live: release one was approved and became stable
 started+waiting|token:a|try two|channel live: release two began its rollout and waits for approval
 withdrawn|token:b|latency rose|channel live: release two was withdrawn; readers get one
@@ -77,7 +72,7 @@ held|token:a|restored|channel live is held, and serves no release`
 }
 
 func TestActivityEventNeedsPermissionOnSubject(t *testing.T) {
-	r := newReviewWithEvents(t)
+	r := newReview(t)
 	r.ok("a", writeOf("app/k", "1"))
 	r.ok("a", actionOf("start"))
 	r.ok("a", jsonPut("/v1/schemas/pay/typed/", `{}`))
@@ -90,9 +85,10 @@ func TestActivityEventNeedsPermissionOnSubject(t *testing.T) {
 		})
 	})
 	for _, c := range [][3]string{
-		{"admin", "", "started+waiting schema access"}, {"admin", "&prefix=app/k", "started+waiting access"},
+		{"admin", "", "access policy started+waiting schema access"},
+		{"admin", "&prefix=app/k", "access policy started+waiting access"},
 		{"admin", "&namespace=shop", ""},
-		{"a", "", "started+waiting schema"}, {"viewer", "", "started+waiting schema"}, {"b", "", ""},
+		{"a", "", "policy started+waiting schema"}, {"viewer", "", "policy started+waiting schema"}, {"b", "", ""},
 	} {
 		var kinds []string
 		for line := range strings.Lines(r.events(c[0], c[1])) {
@@ -123,14 +119,10 @@ func TestActivityRefusesInvalidTokenDespiteAnonymousRule(t *testing.T) {
 	}
 }
 
-func TestAnEventEndsAWaitAndNeedsItsFeatureLevel(t *testing.T) {
+func TestAnEventEndsAWait(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newReview(t)
 		r.publish("1")
-		if got := r.events("admin", ""); got != "" {
-			t.Errorf("events at level 5 = %s, want none", got)
-		}
-		r.ok("admin", jsonPut("/v1/settings", `{"featureLevel":6}`))
 		r.ok("a", writeOf("app/k", "2"))
 		r.ok("a", actionOf("start"))
 		replies, began := make(chan reply), time.Now()
@@ -161,9 +153,7 @@ func TestAWriteNamesTheChannelsThatLackIt(t *testing.T) {
 
 func TestTheFeedSaysHowAPolicyChanged(t *testing.T) {
 	const channel = "/v1/channels/pay/beta"
-	r := newReviewWithEvents(t)
-	r.ok("a", jsonPut("/v1/channels/pay/old", `{"prefix":"old/"}`)) // Level 6 records nothing.
-	r.ok("admin", jsonPut("/v1/settings", `{"featureLevel":7}`))
+	r := newReview(t)
 	r.ok("a", jsonPut(channel, `{"prefix":"web/","bakeMillis":60000,"checks":["x","y"]}`))
 	r.ok("a", jsonPut(channel, `{"prefix":"web/","bakeMillis":60000,"checks":["y","x"]}`)) // It means the same.
 	r.ok("b", jsonPut(channel, `{"prefix":"web/","bakeMillis":0,"steps":["100%"],"checks":["y","z"]}`,
@@ -172,11 +162,12 @@ func TestTheFeedSaysHowAPolicyChanged(t *testing.T) {
 	r.ok("a", writeOf("app/k", "1"))
 	r.ok("a", actionOf("start"))
 	r.ok("admin", jsonPut(liveChannel, `{"prefix":"app/"}`)) // Without approvers, the waiting release completes.
-	want := `policy|token:a||policy of channel beta: created; bake 1m; added checks x, y
+	want := `policy|admin||policy of channel live: created; steps 1,100%; bake 0s; added approvers group:pay
+policy|token:a||policy of channel beta: created; bake 1m; added checks x, y
 policy|token:b|hurry|policy of channel beta: steps 1,10%,50%,100% -> 100%; bake 1m -> 0s; added checks z; removed checks x
 policy|token:b||policy of channel beta: deleted
 completed+policy|admin|it is the channel's first release|policy of channel live: steps 1,100% -> 1,10%,50%,100%; bake 0s -> 5m; ` +
-		`removed approvers group:pay; channel live: release live-r11 became stable`
+		`removed approvers group:pay; channel live: release live-r7 became stable`
 	if got := r.events("viewer", "&kind=policy"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

@@ -49,17 +49,11 @@ func (e environments) report(environment, name, verdict string) {
 	e.by("admin", getOf(render, "Conclave-Reader: "+name+"; "+verdict, "If-None-Match: "+tag)).want(e.t, 304, "")
 }
 
-// oldLeader answers as a leader of 0.6.0, which ignores the fields that it doesn't know.
-type oldLeader struct{ localReaders }
+// unreachableLeader fails every query.
+type unreachableLeader struct{ localReaders }
 
-func (l oldLeader) List(ctx context.Context, q readertable.Query) (readertable.Page, error) {
-	q.Hidden = nil
-	q.Summarize = nil
-	return l.localReaders.List(ctx, q)
-}
-
-func (e environments) useOldLeader() {
-	e.reconfigure(func(o *httpapi.Options) { o.Readers = oldLeader{o.Readers.(localReaders)} })
+func (unreachableLeader) List(context.Context, readertable.Query) (readertable.Page, error) {
+	return readertable.Page{}, errBroken
 }
 
 func TestAllChannelsPagesWhatTheCallerMaySee(t *testing.T) {
@@ -138,9 +132,9 @@ func TestAllChannelsCountsReaders(t *testing.T) {
 	if text := fmt.Sprint(got[0].Readers, got[1].Readers); text != want {
 		t.Errorf("the readers of prod and staging: got %s, want %s", text, want)
 	}
-	e.useOldLeader()
+	e.reconfigure(func(o *httpapi.Options) { o.Readers = unreachableLeader{o.Readers.(localReaders)} })
 	if got := e.summaries("admin", "").Channels[0].Readers; got != nil {
-		t.Errorf("with a leader of 0.6.0: got the readers %v, want them unknown", got)
+		t.Errorf("without a leader: got the readers %v, want them unknown", got)
 	}
 }
 
@@ -188,10 +182,7 @@ func TestReadersOmitsUnseenChannels(t *testing.T) {
 	if ofNone := e.ok(developer, getOf(shared+"&channel=none")).body; ofProd != ofNone {
 		t.Errorf("the readers of prod: got %s, want those of a missing channel, %s", ofProd, ofNone)
 	}
-	e.useOldLeader()
-	for _, body := range []string{got.body, e.ok(developer, getOf(shared)).body} {
-		if strings.Contains(body, "prod") {
-			t.Errorf("GET %s: got %s, want nothing of prod", shared, body)
-		}
+	if strings.Contains(got.body, "prod") {
+		t.Errorf("GET %s: got %s, want nothing of prod", shared, got.body)
 	}
 }

@@ -23,8 +23,8 @@ type policyBody struct {
 	Checks           []string `json:"checks"`
 	Reporters        []string `json:"reporters"`
 	Approvers        []string `json:"approvers"`
-	// Layers keeps its stored value if a request omits it. Clients of 0.5.0 don't know the field, and would
-	// otherwise remove the layers with every update.
+	// Layers keeps its stored value if a request omits it, so that an update of the other fields doesn't change
+	// what the channel rolls out.
 	Layers []string `json:"layers,omitempty"`
 }
 

@@ -30,7 +30,6 @@ type environments struct{ review }
 func newEnvironments(t *testing.T) environments {
 	e := environments{newReview(t)}
 	e.ok("admin", deleteOf(liveChannel))
-	e.ok("admin", jsonPut("/v1/settings", `{"featureLevel":8}`))
 	e.editAccess(func(d *access.Document) {
 		all := []access.Right{access.Read, access.Write, access.Rollback}
 		d.Rules = []access.Rule{
@@ -231,7 +230,7 @@ func TestLayersStartKeepsOtherReleases(t *testing.T) {
 		}
 	}
 	// All of these but five are a surplus of prod.
-	for len(e.store.Current().Releases("pay")) < config.ReleaseLimit(config.LayersLevel) {
+	for len(e.store.Current().Releases("pay")) < config.ReleaseLimit(config.FeatureLevel) {
 		makeRelease(fmt.Sprint("prod-r", e.store.Revision()))
 	}
 	e.set("staging/k", "second")

@@ -13,7 +13,6 @@ const (
 
 // withChannel makes the channel live on all of pay, with the stable release first.
 func withChannel(a *api) {
-	a.do(jsonPut("/v1/settings", `{"featureLevel":5}`))
 	a.do(jsonPut("/v1/releases/pay/first", "{}")).want(a.t, 201, "")
 	a.do(jsonPut(liveChannel, "{}"))
 	a.do(jsonPost(liveRollout, `{"action":"start","release":"first"}`))
@@ -75,19 +74,15 @@ func channelCases() (list []statusCase) {
 	add(409, "channel_state", act(`{"action":"promote"}`), act(`{"action":"withdraw"}`),
 		act(`{"action":"undo"}`), jsonPut(liveChannel, `{"prefix":"a"}`))
 	const hold = `{"action":"hold","reason":"a restore"}`
-	add(409, "feature_level", act(hold))
 	add(400, "malformed", act(`{"action":"hold"}`), act(`{"action":"fail"}`), act(`{"action":"pending"}`))
-	held := func(a *api) {
-		a.do(jsonPut("/v1/settings", `{"featureLevel":6}`))
-		a.do(act(hold))
-	}
+	held := func(a *api) { a.do(act(hold)) }
 	add(409, "channel_state", act(start))[0].prepare = held
 	list = append(list,
 		failure("a held channel", nil, getOf("/v1/render/pay?channel=live"), 503, "channel_held", "rejected", true))
 	list[len(list)-1].prepare = held
 	add(409, "release_in_use", deleteOf("/v1/releases/pay/first"))
-	add(200, "", act(`{"action":"start","revision":6}`))[0].prepare = func(a *api) {
-		a.do(jsonPut("/v1/releases/pay/live-r6", `{"prefix":"a"}`))
+	add(200, "", act(`{"action":"start","revision":5}`))[0].prepare = func(a *api) {
+		a.do(jsonPut("/v1/releases/pay/live-r5", `{"prefix":"a"}`))
 	}
 	// The name with a suffix is taken too.
 	add(409, "release_exists", act(start))[0].fault = func(f *fakeReplicator) { f.outcome = config.OutcomeReleaseExists }
@@ -108,7 +103,5 @@ func channelCases() (list []statusCase) {
 		add(507, "too_many", q)[0].fault = func(f *fakeReplicator) { f.outcome = config.OutcomeTooMany }
 		add(507, "quota_exceeded", q)[0].prepare = func(a *api) { a.do(jsonPut("/v1/settings/pay", `{"quotaBytes":4096}`)) }
 	}
-	list = afterChannel(list)
-	add(409, "feature_level", jsonPut(other, "{}"))
-	return list
+	return afterChannel(list)
 }

@@ -21,7 +21,6 @@ const (
 // rollingOut has the channel live on app/, with a=1 stable and a=2 as its candidate.
 func rollingOut(t *testing.T) *api {
 	a := newAPI(t, nil)
-	a.do(jsonPut("/v1/settings", `{"featureLevel":5}`))
 	a.do(jsonPut(liveChannel, `{"prefix":"app/"}`))
 	a.do(getOf(liveRender)).wantProblem(t, 404, "no_release")
 	for _, value := range []string{"1", "2"} {
@@ -46,9 +45,9 @@ func TestOnlySelectedReadersGetTheCandidate(t *testing.T) {
 	table := a.keepReaders()
 	a.giveCandidate("first")
 	for reader, release := range map[string]string{
-		"X-Plain: curl":          "live-r3",
-		"Conclave-Reader: other": "live-r3",
-		"Conclave-Reader: first": "live-r6; candidate",
+		"X-Plain: curl":          "live-r2",
+		"Conclave-Reader: other": "live-r2",
+		"Conclave-Reader: first": "live-r5; candidate",
 	} {
 		got := a.do(getOf(liveRender, reader))
 		got.wantHeader(t, map[string]string{
@@ -63,8 +62,8 @@ func TestOnlySelectedReadersGetTheCandidate(t *testing.T) {
 	tag := a.do(getOf(liveRender, "Conclave-Reader: first")).header.Get("ETag")
 	a.do(getOf(liveRender, "Conclave-Reader: first; state=rejected", "If-None-Match: "+tag))
 	rows := table.Channel("pay", "live").Rows
-	if row := rows[len(rows)-1]; row.Failed != 8 || row.Rollout != 8 || row.Revision != 6 {
-		t.Errorf("row after the rejection = %+v, want Failed 8, Rollout 8 and Revision 6", row)
+	if row := rows[len(rows)-1]; row.Failed != 7 || row.Rollout != 7 || row.Revision != 5 {
+		t.Errorf("row after the rejection = %+v, want Failed 7, Rollout 7 and Revision 5", row)
 	}
 	a.do(getOf(liveRender+"&overlay=other/")).wantProblem(t, 404, "no_channel")
 	a.do(getOf("/v1/render/pay?channel=live")).wantProblem(t, 404, "no_channel")
@@ -91,18 +90,18 @@ func TestChannelWaits(t *testing.T) {
 		plain, first := poll("X-Plain: curl"), poll("Conclave-Reader: first")
 		a.put("app/a", "3")
 		a.giveCandidate("first")
-		want(first, 200, "live-r6; candidate")
+		want(first, 200, "live-r5; candidate")
 		first = poll("Conclave-Reader: first")
 		a.do(jsonPost(liveRollout, `{"action":"promote"}`))
-		want(first, 304, "live-r6")
-		want(plain, 200, "live-r6")
+		want(first, 304, "live-r5")
+		want(plain, 200, "live-r5")
 
 		first = poll("Conclave-Reader: first")
 		a.do(jsonPut(liveChannel, `{"prefix":"app/","silenceMillis":5000}`))
-		want(first, 304, "live-r6")
+		want(first, 304, "live-r5")
 		first = poll("Conclave-Reader: first")
 		time.Sleep(2 * time.Second)
-		want(first, 304, "live-r6")
+		want(first, 304, "live-r5")
 	})
 }
 
@@ -110,7 +109,7 @@ func TestAReaderWithFactsGetsAdvice(t *testing.T) {
 	a := rollingOut(t)
 	a.keepReaders()
 	a.giveCandidate("first")
-	const reader, policy = "Conclave-Reader: first", "level=5; bake-ms=300000; timeout-ms=300000; silence-ms=75000; tolerance=1; rollout=8"
+	const reader, policy = "Conclave-Reader: first", "level=9; bake-ms=300000; timeout-ms=300000; silence-ms=75000; tolerance=1; rollout=7"
 	a.do(getOf(liveRender, reader)).wantHeader(t, map[string]string{"Conclave-Channel": ""})
 	a.do(getOf(liveRender, reader, "Conclave-Reader-Facts: kind=agent; stable=failed")).wantHeader(t,
 		map[string]string{"Conclave-Channel": policy + "; rescue"})
@@ -127,21 +126,20 @@ func TestADocumentThatEqualsTheStableOneIsNoCandidate(t *testing.T) {
 	a := rollingOut(t)
 	a.giveCandidate("first")
 	a.do(getOf("/v1/render/pay?channel=live&prefix=app/unchanged/", "Conclave-Reader: first")).wantHeader(t,
-		map[string]string{"Conclave-Release": "live-r3"})
+		map[string]string{"Conclave-Release": "live-r2"})
 }
 
 func TestOnlyAStartWithoutStepsEndsAHold(t *testing.T) {
 	a := rollingOut(t)
-	a.do(jsonPut("/v1/settings", `{"featureLevel":6}`))
 	a.do(jsonPost(liveRollout, `{"action":"hold","reason":"a restore"}`))
 	a.do(jsonPut(liveChannel, `{"prefix":"app/","bakeMillis":1}`))
 	a.do(getOf(liveRender)).wantProblem(t, 503, "channel_held")
 	if c := a.store.Current().Channel("pay", "live"); c.Rollout.State != config.RolloutWithdrawn ||
-		c.Stable.Name != "live-r3" {
-		t.Errorf("the held channel = %+v, want a withdrawn rollout and stable live-r3", c)
+		c.Stable.Name != "live-r2" {
+		t.Errorf("the held channel = %+v, want a withdrawn rollout and stable live-r2", c)
 	}
-	a.do(jsonPost(liveRollout, `{"action":"start","release":"live-r3","now":true}`))
-	a.do(getOf(liveRender)).wantHeader(t, map[string]string{"Conclave-Release": "live-r3"})
+	a.do(jsonPost(liveRollout, `{"action":"start","release":"live-r2","now":true}`))
+	a.do(getOf(liveRender)).wantHeader(t, map[string]string{"Conclave-Release": "live-r2"})
 }
 
 func TestStartReusesAndPrunesReleases(t *testing.T) {
@@ -152,7 +150,7 @@ func TestStartReusesAndPrunesReleases(t *testing.T) {
 		t.Errorf("revision after a repeated start and policy = %d, want still %d", a.store.Revision(), before)
 	}
 	a.do(jsonPut("/v1/releases/pay/live-r1", `{"prefix":"app/"}`)) // It only looks generated.
-	want := []string{"live-r3", "live-r1"}
+	want := []string{"live-r2", "live-r1"}
 	for i := range 8 {
 		revision := a.put("app/a", fmt.Sprint("try ", i))
 		if a.do(jsonPost(liveRollout, startKeys)); i >= 3 {
@@ -169,8 +167,8 @@ func TestStartReusesAndPrunesReleases(t *testing.T) {
 	a.put("app/a", "1")
 	a.do(jsonPost(liveRollout, startKeys))
 	if c := a.store.Current().Channel("pay", "live"); c.Rollout.State != config.RolloutCompleted ||
-		c.Stable.Name != "live-r3" || c.StableSince != 5 {
-		t.Errorf("channel after starting the stable values = %+v, want a completed rollout, and live-r3 stable since 5",
+		c.Stable.Name != "live-r2" || c.StableSince != 4 {
+		t.Errorf("channel after starting the stable values = %+v, want a completed rollout, and live-r2 stable since 4",
 			c)
 	}
 }

@@ -1,7 +1,6 @@
 package httpapi_test
 
 import (
-	"net/http"
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
@@ -18,8 +17,6 @@ func checkPost(rest string, header ...string) request {
 func revertPost(query, revision string, header ...string) request {
 	return jsonPost("/v1/revert/pay"+query, `{"revision":`+revision+`}`, header...)
 }
-
-func withReasons(a *api) { a.do(jsonPut("/v1/settings", `{"featureLevel":5}`)) }
 
 // linearFaults are the faults of a read that has no parameter for its consistency.
 func linearFaults() (list []statusCase) {
@@ -63,7 +60,6 @@ func changeCases() (list []statusCase) {
 	add(400, "invalid_operation", checkPost(`"then":[`+op+`,`+op+`]`))
 	add(400, "invalid_revision", revertPost("", "2"), jsonPost("/v1/revert/shop", `{"revision":1}`))
 	add(400, "invalid_idempotency_key", revertPost("", "1", "Idempotency-Key:  "))
-	add(409, "feature_level", revert)
 	add(413, "too_large", checkPost(strings.Repeat(" ", 8<<20)), revertPost("", strings.Repeat(" ", 16<<10)))
 	for _, q := range []request{check, revert} {
 		q.header = nil
@@ -71,23 +67,20 @@ func changeCases() (list []statusCase) {
 		q.header = []string{"Content-Encoding: gzip"}
 		add(415, "unsupported_encoding", q)
 	}
-	prepare = withReasons
 	add(200, "", revert)
-	prepare = func(a *api) { withReasons(a); a.put("a", "later") }
+	prepare = func(a *api) { a.put("a", "later") }
 	add(412, "revision_mismatch", revert)
-	prepare = func(a *api) { withReasons(a); resetHistory(a) }
+	prepare = resetHistory
 	add(410, "pruned", revert, revertPost("", "1", "Idempotency-Key: x"),
 		getOf("/v1/revision-at/pay?time=1970-01-01T00:00:00Z"))
 	prepare = func(a *api) {
 		a.do(jsonPut("/v1/kv/pay/a", "2"))
 		a.do(jsonPut("/v1/schemas/pay/", `{"type":"number"}`))
-		withReasons(a)
 	}
 	add(422, "schema_violation", revertPost("", "2"), revertPost("?dry-run=1", "2"))
-	prepare = func(a *api) { withReasons(a); a.fake.set(func(f *fakeReplicator) { f.outcome = config.OutcomeQuota }) }
+	prepare = func(a *api) { a.fake.set(func(f *fakeReplicator) { f.outcome = config.OutcomeQuota }) }
 	add(507, "quota_exceeded", revert)
 	prepare = func(a *api) {
-		withReasons(a)
 		a.fake.set(func(f *fakeReplicator) { f.outcome = config.OutcomeSchemaRace })
 	}
 	add(503, "schema_race", revert)
@@ -102,21 +95,6 @@ func changeCases() (list []statusCase) {
 		checkPost(`"then":[{"op":"put","key":"a","type":"application/json","text":"`+strings.Repeat(" ", 1<<20)+`1"}]`))
 	list[len(list)-1].options = func(o *config.StoreOptions, _ *httpapi.Options) {
 		o.Memory.Reserve = func(int64) (func(), error) { return nil, config.ErrMemoryFull }
-	}
-	return append(list, reasonsBelowTheirLevel()...)
-}
-
-// reasonsBelowTheirLevel sends a reason with every write to a store at level 4.
-func reasonsBelowTheirLevel() (list []statusCase) {
-	for _, q := range validRequests() {
-		if q.method == http.MethodGet ||
-			strings.Contains("/v1/batch /v1/can-i /v1/check "+liveChannel+liveRollout, q.target) {
-			continue
-		}
-		q.header = append([]string{"Conclave-Reason: why"}, q.header...)
-		d := errorCases(409, "feature_level", q)[0]
-		d.prepare = func(a *api) { withRelease(a); withDocuments(a) }
-		list = append(list, d)
 	}
 	return list
 }

@@ -136,7 +136,6 @@ func TestACheckNamesTheConfigSetAndHidesWhatTheCallerMayNotRead(t *testing.T) {
 
 func TestFindingsQuoteNoMemberOfASensitiveValue(t *testing.T) {
 	a := newAPI(t, nil)
-	withReasons(a)
 	a.do(jsonPut("/v1/schemas/pay/secret/typed", `{"additionalProperties":false}`)).want(t, 201, "")
 	a.setAccess("pay", access.Document{Sensitive: []string{"secret/"}})
 	for key, value := range map[string][2]string{
@@ -159,13 +158,12 @@ func TestFindingsQuoteNoMemberOfASensitiveValue(t *testing.T) {
 func TestAReasonComesBackEverywhere(t *testing.T) {
 	const reason = `100% <b>"größer"</b> + 池; a=b 🎉`
 	a := newAPI(t, nil)
-	withReasons(a)
 	a.put("gone", "1")
 	header := "Conclave-Reason: " + url.PathEscape(reason)
 	want, _ := json.Marshal(reason)
 	for _, q := range []request{
 		jsonPut("/v1/kv/pay/a", "{}"), patchOf(`{"w":1}`, "If-Match: *"), deleteOf("/v1/kv/pay/gone"),
-		txnPost(thenOps(putOp("b", "text/plain", "x"))), jsonPost("/v1/rollback/pay", `{"to":4}`), revertPost("", "7"),
+		txnPost(thenOps(putOp("b", "text/plain", "x"))), jsonPost("/v1/rollback/pay", `{"to":3}`), revertPost("", "6"),
 		jsonPut("/v1/schemas/pay/x/", "{}"), jsonPut("/v1/settings/pay", `{"quotaBytes":1048576}`),
 		jsonPut("/v1/releases/pay/v1", "{}"),
 		jsonPut(liveChannel, "{}"), as(adminToken, jsonPut("/v1/access/pay", "{}")),
@@ -235,7 +233,6 @@ func TestActivityShowsOnlyWhatTheCallerMayRead(t *testing.T) {
 
 func TestActivitySummarizesValuesButNoSensitiveOnes(t *testing.T) {
 	a := newAPI(t, nil)
-	withReasons(a)
 	a.setAccess("pay", access.Document{Sensitive: []string{"secret/"}})
 	for _, pool := range []string{"32", "2"} {
 		a.do(as(adminToken,
@@ -284,7 +281,6 @@ func TestActivityWaitsForAChangeThatTheCallerMayRead(t *testing.T) {
 
 func TestARevertUndoesOneRevisionAndStopsAtALaterChange(t *testing.T) {
 	a := newAPI(t, nil)
-	withReasons(a)
 	a.put("pool", "32")
 	a.put("gone", "back")
 	a.do(txnPost(thenOps(putOp("pool", "text/plain", "2"), putOp("new", "text/plain", "x"),
@@ -292,23 +288,23 @@ func TestARevertUndoesOneRevisionAndStopsAtALaterChange(t *testing.T) {
 	a.put("later", "stays")
 	a.put("new", "edited")
 
-	preview := decoded[sdk.RevertPreview](t, send(t, a.serve(), revertPost("?dry-run=1", "4")))
+	preview := decoded[sdk.RevertPreview](t, send(t, a.serve(), revertPost("?dry-run=1", "3")))
 	if first := preview.Changes[0]; preview.Changed != 3 || preview.Conflicts != 1 || first.Key != "new" ||
 		!first.Conflict || string(preview.Changes[1].After.Value) != "32" {
 		t.Errorf(`preview = %+v, want 3 changes: first a conflict on "new", then the value 32`, preview)
 	}
-	got := a.do(revertPost("", "4"))
+	got := a.do(revertPost("", "3"))
 	got.wantProblem(t, 412, "revision_mismatch")
-	got.wantText(t, `key \"new\" changed since, at revision 6`)
+	got.wantText(t, `key \"new\" changed since, at revision 5`)
 
-	a.do(revertPost("", "6")).want(t, 200, `{"reverted":6,"revision":7,"changed":1}`)
+	a.do(revertPost("", "5")).want(t, 200, `{"reverted":5,"revision":6,"changed":1}`)
 	for range 2 {
-		a.do(revertPost("", "4", "Idempotency-Key: once")).want(t, 200, `{"reverted":4,"revision":8,"changed":3}`)
+		a.do(revertPost("", "3", "Idempotency-Key: once")).want(t, 200, `{"reverted":3,"revision":7,"changed":3}`)
 	}
 	a.do(getOf("/v1/render/pay")).want(t, 200, `{"gone":"back","later":"stays","pool":"32"}`+"\n")
-	a.do(getOf("/v1/history/pay/pool")).wantText(t, `"reason":"revert of revision 4"`)
+	a.do(getOf("/v1/history/pay/pool")).wantText(t, `"reason":"revert of revision 3"`)
 	resetHistory(a)
-	a.do(revertPost("", "4")).wantProblem(t, 410, "pruned")
+	a.do(revertPost("", "3")).wantProblem(t, 410, "pruned")
 }
 
 func TestRevertChecksEachKeyAndHidesUnreadable(t *testing.T) {
@@ -325,7 +321,6 @@ func TestRevertChecksEachKeyAndHidesUnreadable(t *testing.T) {
 		for _, query := range []string{"?dry-run=1", ""} {
 			a := newAPI(t, nil)
 			a.do(txnPost(thenOps(putOp("db/pool", "text/plain", "2"), putOp("db/hidden", "text/plain", "x"))))
-			withReasons(a)
 			a.protect(access.Enforced)
 			a.setAccess("pay", access.Document{Rules: c.rules})
 			readsAll := slices.Contains(c.rules[0].May, access.Read)

@@ -27,7 +27,6 @@ func filesTxn(name string, count int, text string) string {
 
 // shareLayers pairs the files of base/ and region/, and creates channels that merge both with their own layer.
 func (a *api) shareLayers(files, channels int) {
-	a.do(jsonPut("/v1/settings", `{"featureLevel":9}`)).want(a.t, http.StatusOK, "-")
 	for _, name := range []string{"base/%d.yaml", "region/%d.region.yaml"} {
 		a.do(jsonPost("/v1/txn", filesTxn(name, files, "debug: true"))).want(a.t, http.StatusOK, "-")
 	}

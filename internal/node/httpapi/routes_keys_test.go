@@ -171,5 +171,5 @@ func TestTheClusterIsDescribed(t *testing.T) {
 	a.put("a", "1")
 	got := send(t, a.serve(), request{method: "GET", target: "/v1/cluster"})
 	got.want(t, 200, `{"clusterID":"c0ffee","name":"node-1","version":"test","ready":true,"leader":"node-1","term":3,"revision":1,`+
-		`"featureLevel":1,"commitIndex":7,"appliedIndex":7,"members":[{"memberID":"00000000000000aa","name":"node-1","role":"Voter"}]}`)
+		`"featureLevel":9,"commitIndex":7,"appliedIndex":7,"members":[{"memberID":"00000000000000aa","name":"node-1","role":"Voter"}]}`)
 }

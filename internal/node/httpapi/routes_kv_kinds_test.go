@@ -90,7 +90,6 @@ func TestPutWarnsOfAnotherKindThanTheBase(t *testing.T) {
 		{"staging/flag", jsonMediaType, "true", "prod/flag", "text/plain", "false", ""},
 	} {
 		a := newAPI(t, nil)
-		a.do(jsonPut("/v1/settings", `{"featureLevel":8}`))
 		a.do(jsonPut("/v1/channels/pay/live", `{"layers":["common/","live/"]}`))
 		a.do(upload(c.baseKey, c.baseType, c.base))
 		a.do(upload(c.key+"?dry-run=1", c.mediaType, c.value)).wantWarning(t, c.warning)

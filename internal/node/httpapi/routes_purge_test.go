@@ -36,7 +36,6 @@ func purgeCases() []statusCase {
 		},
 		{name: "shares", request: getOf("/v1/usage?history=1"), status: 200},
 		{name: "share", request: getOf("/v1/usage/pay?history=1"), status: 200},
-		failure("purge below its level", nil, purgeOf("pay"), 409, "feature_level", "rejected", false),
 	},
 		errorCases(400, "invalid_namespace", purgeOf("Pay"), as(adminToken, getOf("/v1/purge/Pay"))),
 		errorCases(400, "malformed", getOf("/v1/usage?history=2"), getOf("/v1/usage/pay?history=2")))
@@ -44,7 +43,7 @@ func purgeCases() []statusCase {
 
 func TestAFloodLeavesEveryRouteToAnotherNamespacesHistory(t *testing.T) {
 	a := newAPI(t, nil)
-	a.do(jsonPut("/v1/settings", `{"featureLevel":5,"historyBytes":1048576}`)).want(t, 200, "")
+	a.do(jsonPut("/v1/settings", `{"historyBytes":1048576}`)).want(t, 200, "")
 	a.do(request{method: "PUT", target: "/v1/kv/pay/db", body: "1"})
 	good := a.store.Revision()
 	a.do(request{method: "PUT", target: "/v1/kv/pay/db", body: "2"})

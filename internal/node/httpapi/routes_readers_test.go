@@ -57,7 +57,7 @@ func TestAVerdictCountsOnlyForTheCurrentDocument(t *testing.T) {
 	check(304, applying, getOf(render, accepted, tag+`, "other"`))
 	revision := a.put("other", "1")
 	check(304, fmt.Sprint("accepted ", revision, " <nil>"), getOf(render, accepted, tag))
-	check(304, "accepted 2 <nil>", getOf(render+"&release=v1", accepted, tag))
+	check(304, "accepted 1 <nil>", getOf(render+"&release=v1", accepted, tag))
 	check(304, fmt.Sprint("rejected ", revision, " probe"),
 		getOf(render, "Conclave-Reader: r; state=rejected; reason=probe", tag))
 	a.put("app/a", "2")

@@ -6,9 +6,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// withRelease raises the feature level and makes release v1 of all of pay.
+// withRelease makes release v1 of all of pay.
 func withRelease(a *api) {
-	a.do(jsonPut("/v1/settings", `{"featureLevel":4}`))
 	a.do(jsonPut("/v1/releases/pay/v1", "{}")).want(a.t, 201, "")
 }
 
@@ -72,7 +71,5 @@ func releaseCases() (list []statusCase) {
 	add(507, "quota_exceeded", jsonPut(v2, "{}")).prepare = func(a *api) {
 		a.do(jsonPut("/v1/settings/pay", `{"quotaBytes":4096}`))
 	}
-	list = afterRelease(list)
-	add(409, "feature_level", jsonPut(v2, "{}"), deleteOf(v1), jsonPost("/v1/rollback/pay", `{"toRelease":"v1"}`))
-	return list
+	return afterRelease(list)
 }

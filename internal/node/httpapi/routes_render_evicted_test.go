@@ -17,7 +17,6 @@ import (
 func newEvictionAPI(t *testing.T) *api {
 	a := newEnforcedAPI(t)
 	a.handler.ShrinkRenderCache(256 << 10)
-	a.do(as(adminToken, jsonPut("/v1/settings", `{"featureLevel":8}`))).want(t, 200, "-")
 	a.put("base/k", strings.Repeat("v", 2000)) // This is long enough for gzip.
 	a.put("prod/other", "1")
 	a.put("filler/k", strings.Repeat("v", 60<<10))

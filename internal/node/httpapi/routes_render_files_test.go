@@ -14,7 +14,7 @@ const mergedFile = "/v1/render/pay?prefix=base&overlay=prod/&key=app.yaml"
 
 func TestAKeyIsRenderedAsAFile(t *testing.T) {
 	a := newAPI(t, nil)
-	a.keepLittleHistory() // It raises the feature level too.
+	a.keepLittleHistory()
 	first := a.put("base/app.yaml", "z:   1 # c\na: 2\n")
 	a.do(jsonPut("/v1/releases/pay/r", `{"prefix":""}`)).want(t, 201, "-")
 	a.put("prod/app.yaml", "z: 3\n")

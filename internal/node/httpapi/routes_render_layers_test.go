@@ -26,7 +26,7 @@ func TestLayersAreReadAtOneRevisionAndExplained(t *testing.T) {
 	got.wantHeader(t, map[string]string{"Conclave-Keys": "2,1,0"})
 	ask(fmt.Sprint("&revision=", first)).want(t, 200, `{"a":"1"}`+"\n")
 	got = ask("&explain=true&format=yaml")
-	got.want(t, 200, `{"fields":[{"field":"/a","key":"base/a","revision":4},{"field":"/b","key":"prod/b","revision":6,"by":"token:app"}]}`+"\n")
+	got.want(t, 200, `{"fields":[{"field":"/a","key":"base/a","revision":3},{"field":"/b","key":"prod/b","revision":5,"by":"token:app"}]}`+"\n")
 	got.wantHeader(t, map[string]string{"Content-Type": "application/json"})
 	for query, code := range map[string]string{
 		"&overlay=": "malformed", strings.Repeat("&overlay=x/", 7): "malformed",

@@ -27,7 +27,6 @@ type review struct{ *api }
 
 func newReview(t *testing.T) review {
 	r := review{newAPI(t, nil)}
-	r.do(jsonPut("/v1/settings", `{"featureLevel":5}`))
 	d := access.Document{
 		Mode:   access.Enforced,
 		Groups: map[string][]string{"pay": {"token:a", "token:b", "token:c", "token:viewer"}},

@@ -14,30 +14,28 @@ func TestTheCauseOfAWithdrawalDecidesOnARetry(t *testing.T) {
 		retry    = `{"action":"retry","retry":"scheduled"}`
 	)
 	for _, c := range []struct {
-		name, level string
-		actions     []string
-		cause       config.WithdrawalCause
-		retries     bool
+		name    string
+		actions []string
+		cause   config.WithdrawalCause
+		retries bool
 	}{
-		{name: "a failed check", level: "7", actions: []string{fail}, cause: config.CauseEvidence, retries: true},
+		{name: "a failed check", actions: []string{fail}, cause: config.CauseEvidence, retries: true},
 		{
-			name: "a check without data", level: "7",
+			name:    "a check without data",
 			actions: []string{`{"action":"fail","reason":"no data","cause":"inconclusive"}`},
 			cause:   config.CauseInconclusive, retries: true,
 		},
-		{name: "a person", level: "7", actions: []string{withdraw}, cause: config.CausePerson},
-		{name: "a person after a check", level: "7", actions: []string{fail, withdraw}, cause: config.CausePerson},
-		{name: "a person in a retry", level: "7", actions: []string{fail, retry, withdraw}, cause: config.CausePerson},
+		{name: "a person", actions: []string{withdraw}, cause: config.CausePerson},
+		{name: "a person after a check", actions: []string{fail, withdraw}, cause: config.CausePerson},
+		{name: "a person in a retry", actions: []string{fail, retry, withdraw}, cause: config.CausePerson},
 		{
-			name: "a hold", level: "7", actions: []string{fail, `{"action":"hold","reason":"a restore"}`},
+			name: "a hold", actions: []string{fail, `{"action":"hold","reason":"a restore"}`},
 			cause: config.CauseEvidence,
 		},
-		{name: "no withdrawal", level: "7", cause: ""},
-		{name: "level 6", level: "6", actions: []string{fail}, cause: ""},
+		{name: "no withdrawal", cause: ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a := rollingOut(t)
-			a.do(jsonPut("/v1/settings", `{"featureLevel":`+c.level+`}`))
 			for _, action := range c.actions {
 				if got := a.do(jsonPost(liveRollout, action)); got.status != 200 {
 					t.Fatalf("%s: status %d, want 200; body %s", action, got.status, got.body)
@@ -55,8 +53,8 @@ func TestTheCauseOfAWithdrawalDecidesOnARetry(t *testing.T) {
 				t.Errorf("the retry gave %s, want the first scheduled retry", got.body)
 			}
 			log := a.do(getOf("/v1/activity?namespace=pay&events=1&kind=retried")).body
-			if !strings.Contains(log, "release live-r6 began its rollout and is a retry") {
-				t.Errorf(`log = %s, want "release live-r6 began its rollout and is a retry" in it`, log)
+			if !strings.Contains(log, "release live-r5 began its rollout and is a retry") {
+				t.Errorf(`log = %s, want "release live-r5 began its rollout and is a retry" in it`, log)
 			}
 		})
 	}

@@ -6,17 +6,12 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/access"
-	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // withSecrets is an open store in which only token:app has rights, and pay/secrets/ is sensitive.
 func withSecrets(t *testing.T) *api {
 	a := newAPI(t, nil)
-	if _, err := a.store.PutSettings(t.Context(),
-		config.PutSettings{Settings: config.Settings{FeatureLevel: config.SensitiveLevel}}); err != nil {
-		t.Fatal(err)
-	}
 	a.putTogether(map[string]string{"app/url": "hunter2", "secrets/db": "hunter2"})
 	a.protect(access.Open, access.Rights()...)
 	a.setAccess("pay", access.Document{Sensitive: []string{"secrets/"}})
@@ -108,9 +103,9 @@ func TestSensitivePrefixesStayUntilTheyAreRemovedByName(t *testing.T) {
 func TestAWatchOrWaitLearnsOfANewSensitivePrefixBeforeItsValues(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := withSecrets(t)
-		watch := getOf("/v1/watch/pay?prefix=app/&from=4")
+		watch := getOf("/v1/watch/pay?prefix=app/&from=3")
 		known, anonymous := a.watch(t, as(appToken, watch)), a.watch(t, watch)
-		unaffected := a.watch(t, as(appToken, getOf("/v1/watch/pay?prefix=secrets/&from=4")))
+		unaffected := a.watch(t, as(appToken, getOf("/v1/watch/pay?prefix=secrets/&from=3")))
 		wait := a.watch(t, as(appToken, getOf("/v1/kv/pay/app/key?wait=10m", `If-None-Match: "0"`)))
 		a.commitUnseen(func() { a.setAccess("pay", access.Document{Sensitive: []string{"secrets/", "app/key"}}) })
 		a.put("app/key", "hunter2") // Both revisions appear together.

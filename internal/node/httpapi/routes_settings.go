@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -45,9 +44,8 @@ type settingsBody struct {
 	IdempotencyWindowMillis uint64 `json:"idempotencyWindowMillis"`
 	// FeatureLevel stays unchanged if it is absent or zero.
 	FeatureLevel uint64 `json:"featureLevel"`
-	// HistoryVersions stays unchanged if it is absent, because older clients drop it when they edit the settings. A
-	// response has it only if it was set: released OpenAPI schemas forbid new fields, and a client that sends the
-	// response back must not turn the default into a choice.
+	// HistoryVersions stays unchanged if it is absent. A response has it only if it was set, because a client that
+	// sends the response back must not turn the default into a choice.
 	HistoryVersions *uint64 `json:"historyVersions,omitempty"`
 }
 
@@ -124,7 +122,7 @@ func (h *Handler) putSettings(w http.ResponseWriter, r *http.Request, to target)
 	// Treat a level that the store has passed as 0, which keeps the current level. An error would break the scripts
 	// and saved settings of an earlier release on each new cluster, because that starts at the highest level.
 	wantedLevel := body.FeatureLevel
-	if wantedLevel == feature.FirstLevel || wantedLevel < h.gate.FeatureLevel() {
+	if wantedLevel < h.gate.FeatureLevel() {
 		body.FeatureLevel = 0
 	}
 	settings, err := body.settings()

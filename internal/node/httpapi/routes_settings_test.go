@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-const defaultSettings = `{"quotaBytes":268435456,"historyAgeMillis":604800000,"historyRevisions":10000,"historyBytes":268435456,"idempotencyWindowMillis":600000,"featureLevel":1}`
+const defaultSettings = `{"quotaBytes":268435456,"historyAgeMillis":604800000,"historyRevisions":10000,"historyBytes":268435456,"idempotencyWindowMillis":600000,"featureLevel":9}`
 
 func TestSettingsAreReadReplacedOnConditionAndReset(t *testing.T) {
 	base := newAPI(t, nil).serve()
@@ -178,7 +178,7 @@ func settingsCases() (list []statusCase) {
 		{name: "namespaces", request: at("GET", "/v1/namespaces?limit=1&cursor=a"), status: 200},
 		{name: "usage", request: at("GET", "/v1/usage"), status: 200},
 		{name: "usage of a namespace", request: at("GET", "/v1/usage/pay"), status: 200, prepare: putNamespaceSettings},
-		failure("settings of a lower level", outcome(config.OutcomeFeatureLevel),
+		failure("settings of a level that a member lacks", outcome(config.OutcomeFeatureLevel),
 			at("PUT", all), 409, "feature_level", "rejected", false),
 		failure("settings of too many", outcome(config.OutcomeTooMany), at("PUT", one), 507, "too_many", "rejected", false),
 	}

@@ -37,8 +37,8 @@ type Handler struct {
 	// writes to a node on the user's loopback port. Requiring a JSON Content-Type, the usual defense, isn't possible on
 	// every route, because a PUT stores values of any media type.
 	//
-	// Reads need no such check. The node sends no CORS headers, so the browser hides the response from the page, and
-	// the hosts allowlist stops DNS rebinding.
+	// Reads need no such check. The node sends no CORS headers, so the browser hides the response from the page.
+	// Cross-Origin-Resource-Policy covers scripts and images, and the hosts allowlist stops DNS rebinding.
 	originCheck http.CrossOriginProtection
 
 	// detached counts the long polls and watches that have taken over their connections from net/http. Their

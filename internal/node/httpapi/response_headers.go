@@ -13,6 +13,7 @@ import (
 var (
 	noSniff         = []string{"nosniff"}
 	sandbox         = []string{"sandbox"}
+	sameOrigin      = []string{"same-origin"}
 	noCache         = []string{"private, no-cache, no-transform"}
 	varyAccept      = []string{"Accept"}
 	closeConnection = []string{"close"}
@@ -28,11 +29,12 @@ var (
 	}
 )
 
-// setCommonHeaders sets the headers of every reply. They keep a browser from running a stored
-// value as a page, and a proxy such as Envoy from compressing it and dropping its ETag.
+// setCommonHeaders sets the headers of every reply. They keep a browser from running a stored value as a page, or
+// including it in another origin's page. They keep a proxy such as Envoy from compressing it and dropping its ETag.
 func (h *Handler) setCommonHeaders(header http.Header) {
 	header["X-Content-Type-Options"] = noSniff
 	header["Content-Security-Policy"] = sandbox
+	header["Cross-Origin-Resource-Policy"] = sameOrigin
 	header["Cache-Control"] = noCache
 	if h.ClusterID != "" {
 		header["Conclave-Cluster-Id"] = h.clusterHeader

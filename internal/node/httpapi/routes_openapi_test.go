@@ -233,6 +233,7 @@ func hasHeader(response *openapi3.Response, name string) bool {
 // undocumentedHeaders belong to HTTP itself or are documented once for all replies.
 var undocumentedHeaders = []string{
 	"Content-Type", "Content-Length", "Date", "Connection", "Transfer-Encoding",
+	"Cross-Origin-Resource-Policy",
 	"X-Content-Type-Options", "Content-Security-Policy", "Cache-Control", "Conclave-Access", "Conclave-Sensitive",
 	"Conclave-Cluster-Id", "Conclave-Token-Expires",
 }

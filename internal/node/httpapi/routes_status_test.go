@@ -353,7 +353,7 @@ func checkEveryReply(t *testing.T, got reply) {
 	got.wantHeader(t, map[string]string{
 		"X-Content-Type-Options": "nosniff", "Content-Security-Policy": "sandbox",
 		"Cache-Control":   "private, no-cache, no-transform",
-		"Conclave-Leader": "known",
+		"Conclave-Leader": "known", "Cross-Origin-Resource-Policy": "same-origin",
 	})
 	if _, err := strconv.ParseUint(got.header.Get("Conclave-Revision"), 10, 64); err != nil {
 		t.Errorf("Conclave-Revision: %v", err)

@@ -53,7 +53,7 @@ func (a Assertion) String() string {
 // Caller returns the asserted identity. A resource outside the RaftCluster's Kubernetes namespace is Confined:
 // the rules are enforced for it in every mode.
 func (a Assertion) Caller() Caller {
-	caller := Caller{Name: a.Kind + ":" + a.Namespace, Confined: !a.Local}
+	caller := Caller{Name: a.Kind + ":" + a.Namespace, Confined: !a.Local, Local: a.Local}
 	if a.Name != "" {
 		caller.Resource = strings.TrimSuffix(a.Kind, "s") + ":" + a.Namespace + "/" + a.Name
 	}
@@ -62,10 +62,12 @@ func (a Assertion) Caller() Caller {
 
 // builtInRights returns the permissions that a Kubernetes resource has without any rule. It has them only in the
 // store namespace that is named like its Kubernetes namespace.
-func builtInRights(who, namespace string) []Right {
-	switch kind, ownNamespace, _ := strings.Cut(who, ":"); {
+func builtInRights(caller *Caller, namespace string) []Right {
+	switch kind, ownNamespace, _ := strings.Cut(caller.Name, ":"); {
 	case ownNamespace != namespace || ownNamespace == "":
 		return nil
+	case kind == ConfigSets && caller.Local:
+		return []Right{Read, Write, Schemas}
 	case kind == ConfigSets || kind == ConfigChannels:
 		return []Right{Read, Write}
 	case kind == ConfigExports:

@@ -10,7 +10,7 @@ import (
 const (
 	// Admin has every permission. No document can name or revoke it.
 	Admin = "admin"
-	// Anonymous is a caller without credentials. Its rules apply to every caller.
+	// Anonymous is a caller without credentials. Its rules apply to every caller, but stop at sensitive prefixes.
 	Anonymous = "anonymous"
 )
 
@@ -33,6 +33,8 @@ type Caller struct {
 	Resource string
 	// Confined callers are authorized as in mode Enforced, whatever the namespace's mode.
 	Confined bool
+	// Local is set for a resource in the same Kubernetes namespace as the RaftCluster.
+	Local bool
 }
 
 const (

@@ -38,9 +38,17 @@ func (n Need) coveredBy(key string) bool {
 }
 
 // grantedBy reports whether a rule gives its subjects the permission n.
-func (n Need) grantedBy(rule *Rule) bool {
-	return slices.Contains(rule.May, n.Right) && slices.ContainsFunc(rule.Keys, n.coveredBy)
+func (n Need) grantedBy(rule *Rule) bool { return Grant{May: rule.May, Keys: rule.Keys}.Covers(n) }
+
+// overlaps reports whether n lies inside a sensitive prefix, or is a wider prefix that contains it.
+func (n Need) overlaps(sensitive string) bool {
+	needsPrefix := n.Prefix || n.Name == ""
+	return n.concernsKeys() &&
+		(strings.HasPrefix(n.Name, sensitive) || (needsPrefix && strings.HasPrefix(sensitive, n.Name)))
 }
+
+// concernsKeys is false for the permissions that apply to a namespace itself.
+func (n Need) concernsKeys() bool { return n.Right != Settings && n.Right != Access }
 
 // Decision is the result of authorizing one Need.
 type Decision struct {
@@ -75,13 +83,15 @@ func (p *Policy) Decide(who string, need Need) Decision { return p.DecideFor(Cal
 // mode, and the modes Open and Report serve even a request that no rule allows. Two kinds of Need are always
 // Enforced: the Access permission, which manages the rules, and a Need that overlaps a prefix that is marked as
 // sensitive.
+//
+// A rule for Anonymous stops at a sensitive prefix, unless the rule's own key lies inside that prefix.
 func (p *Policy) DecideFor(caller Caller, need Need) Decision {
-	who := caller.Name
 	decision := Decision{
 		Mode:    p.Mode(need.Namespace),
-		Allowed: who == Admin || slices.Contains(builtInRights(who, need.Namespace), need.Right),
+		Allowed: caller.Name == Admin || slices.Contains(builtInRights(&caller, need.Namespace), need.Right),
 	}
-	if need.Right == Access || len(p.Sensitive(need)) > 0 {
+	sensitive := p.Sensitive(need)
+	if need.Right == Access || len(sensitive) > 0 {
 		decision.Mode = Enforced
 	}
 	if decision.Allowed {
@@ -92,7 +102,11 @@ func (p *Policy) DecideFor(caller Caller, need Need) Decision {
 	for at, rules := range p.rulesFor(need.Namespace) {
 		for i := range rules {
 			rule := &rules[i]
-			if need.grantedBy(rule) && p.matches(rule.Who, &caller) {
+			if !need.grantedBy(rule) {
+				continue
+			}
+			toAnybody := Grant{May: rule.May, Keys: rule.Keys, StopsAt: sensitive}
+			if (slices.Contains(rule.Who, Anonymous) && toAnybody.Covers(need)) || p.names(rule.Who, &caller) {
 				return Decision{Allowed: true, Mode: decision.Mode, namespace: namespaces[at], rule: i + 1}
 			}
 		}
@@ -104,6 +118,18 @@ func (p *Policy) DecideFor(caller Caller, need Need) Decision {
 type Grant struct {
 	May  []Right  `json:"may"`
 	Keys []string `json:"keys"`
+	// StopsAt lists the sensitive prefixes that one of Keys would reach into, if the rule weren't for Anonymous.
+	// Within such a prefix, only the Keys that lie inside it count.
+	StopsAt []string `json:"stopsAt,omitempty"`
+}
+
+// Covers reports whether the grant includes a permission. It ignores need.Namespace.
+func (g Grant) Covers(need Need) bool {
+	return slices.Contains(g.May, need.Right) && slices.ContainsFunc(g.Keys, func(key string) bool {
+		return need.coveredBy(key) && !slices.ContainsFunc(g.StopsAt, func(sensitive string) bool {
+			return need.overlaps(sensitive) && !strings.HasPrefix(key, sensitive)
+		})
+	})
 }
 
 // Grants is GrantsFor with a caller that has no teams.
@@ -118,13 +144,17 @@ func (p *Policy) GrantsFor(caller Caller, namespace string) []Grant {
 		return []Grant{{May: Rights(), Keys: []string{""}}}
 	}
 	grants := []Grant{}
-	if rights := builtInRights(caller.Name, namespace); rights != nil {
+	if rights := builtInRights(&caller, namespace); rights != nil {
 		grants = append(grants, Grant{May: rights, Keys: []string{""}})
 	}
 	for _, rules := range p.rulesFor(namespace) {
-		for i := range rules {
-			if p.matches(rules[i].Who, &caller) {
-				grants = append(grants, Grant{May: rules[i].May, Keys: rules[i].Keys})
+		for _, rule := range rules {
+			grant := Grant{May: rule.May, Keys: rule.Keys}
+			if p.names(rule.Who, &caller) {
+				grants = append(grants, grant)
+			} else if slices.Contains(rule.Who, Anonymous) {
+				grant.StopsAt = p.sensitiveBelow(namespace, rule.Keys)
+				grants = append(grants, grant)
 			}
 		}
 	}
@@ -139,13 +169,16 @@ func (p *Policy) rulesFor(namespace string) [2][]Rule {
 	return [2][]Rule{nil, p.store.Rules}
 }
 
-// Matches reports whether one of the subjects names the caller, as in a rule's Who.
-func (p *Policy) Matches(subjects []string, caller Caller) bool { return p.matches(subjects, &caller) }
+// Matches reports whether one of the subjects includes the caller, as in a rule's Who. Anonymous includes every
+// caller, with or without credentials.
+func (p *Policy) Matches(subjects []string, caller Caller) bool {
+	return slices.Contains(subjects, Anonymous) || p.names(subjects, &caller)
+}
 
-func (p *Policy) matches(subjects []string, caller *Caller) bool {
+// names reports whether a subject other than Anonymous includes the caller.
+func (p *Policy) names(subjects []string, caller *Caller) bool {
 	for _, subject := range subjects {
-		// A rule for Anonymous applies to every caller, with or without credentials.
-		if subject == Anonymous || subjectMatches(subject, caller) {
+		if subject != Anonymous && subjectMatches(subject, caller) {
 			return true
 		}
 		if group, ok := strings.CutPrefix(subject, "group:"); ok && p.inGroup(group, caller) {

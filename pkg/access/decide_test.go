@@ -2,6 +2,7 @@ package access
 
 import (
 	"crypto/sha256"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -27,6 +28,13 @@ var (
 		"app/": {"app/a", "app/ab", "app/a/b", "app/a/c", "app/z"},
 	}
 	modelNames = []string{"", "app", "app/a", "app/a/", "app/"}
+	// modelSensitive spells out which keys, and which entries of a rule, lie inside each sensitive prefix.
+	modelSensitive = map[string][]string{
+		"app/":   {"app/", "app/a", "app/ab", "app/a/", "app/a/b", "app/a/c", "app/z"},
+		"app/a":  {"app/a", "app/ab", "app/a/", "app/a/b", "app/a/c"},
+		"app/a/": {"app/a/", "app/a/b", "app/a/c"},
+		"z":      {"z"},
+	}
 	modelModes = []Mode{"", Open, Report, Enforced}
 )
 
@@ -46,6 +54,9 @@ func randomDocuments(r *rand.Rand) map[string]*Document {
 		}
 		documents[namespace] = d
 	}
+	if r.IntN(2) == 0 {
+		documents["pay"].Sensitive = slices.Compact(pick(r, slices.Sorted(maps.Keys(modelSensitive))))
+	}
 	documents[""].Groups = map[string][]string{"g": pick(r, modelMembers)}
 	documents[""].MinimumMode = pick(r, modelModes)[0]
 	return documents
@@ -55,13 +66,15 @@ type permit struct {
 	who   string
 	right Right
 	key   string
+	// entry is the entry of a rule's keys that gives the permit.
+	entry string
 }
 
 // expand lists every single thing that the rules allow.
-func expand(rules []Rule, group []string) map[permit]bool {
+func expand(rules []Rule, group, sensitive []string) map[permit]bool {
 	permits := map[permit]bool{}
 	for _, rule := range rules {
-		var callers, keys []string
+		var callers []string
 		subjects := rule.Who
 		if slices.Contains(subjects, "group:g") {
 			subjects = slices.Concat(subjects, group)
@@ -69,16 +82,19 @@ func expand(rules []Rule, group []string) map[permit]bool {
 		for _, subject := range subjects {
 			callers = append(callers, modelHolders[subject]...)
 		}
-		if slices.Contains(subjects, Anonymous) {
-			callers = modelCallers
-		}
 		for _, name := range rule.Keys {
-			keys = append(keys, modelReach[name]...)
-		}
-		for _, who := range callers {
-			for _, right := range rule.May {
-				for _, key := range keys {
-					permits[permit{who, right, key}] = true
+			for _, key := range modelReach[name] {
+				isStopped := slices.ContainsFunc(sensitive, func(prefix string) bool {
+					return slices.Contains(modelSensitive[prefix], key) && !slices.Contains(modelSensitive[prefix], name)
+				})
+				for _, right := range rule.May {
+					holders := callers
+					if slices.Contains(subjects, Anonymous) && (!isStopped || right == Settings) {
+						holders = modelCallers
+					}
+					for _, who := range holders {
+						permits[permit{who, right, key, name}] = true
+					}
 				}
 			}
 		}
@@ -86,11 +102,19 @@ func expand(rules []Rule, group []string) map[permit]bool {
 	return permits
 }
 
+func modelIncludes(need Need, key string) bool {
+	return key == need.Name || (need.Prefix && strings.HasPrefix(key, need.Name))
+}
+
 func modelMode(documents map[string]*Document, need Need) Mode {
 	rank := func(m Mode) int { return slices.Index(modelModes, m) }
 	own := rank(documents[""].Mode)
 	switch d := documents[need.Namespace]; {
 	case need.Right == Access:
+		return Enforced
+	case d != nil && need.Right != Settings && slices.ContainsFunc(d.Sensitive, func(prefix string) bool {
+		return slices.ContainsFunc(modelSensitive[prefix], func(key string) bool { return modelIncludes(need, key) })
+	}):
 		return Enforced
 	case need.Namespace == "":
 		own = max(own, rank(documents["pay"].Mode), rank(documents["web"].Mode))
@@ -122,18 +146,21 @@ func compareWithModel(t *testing.T, seed uint64) (allowed, refused int) {
 	policy = policy.With("gone", nil)
 	for _, namespace := range []string{"", "pay", "gone"} {
 		rules := documents[""].Rules
+		var sensitive []string
 		if namespace == "pay" {
+			sensitive = documents["pay"].Sensitive
 			rules = slices.Concat(rules, documents["pay"].Rules)
 		}
-		permits := expand(rules, documents[""].Groups["g"])
+		permits := expand(rules, documents[""].Groups["g"], sensitive)
 		for _, need := range modelNeeds(namespace) {
 			for _, who := range append([]string{Admin}, modelCallers...) {
-				want := who == Admin || !slices.ContainsFunc(modelKeys, func(key string) bool {
-					return (key == need.Name || (need.Prefix && strings.HasPrefix(key, need.Name))) &&
-						!permits[permit{who, need.Right, key}]
+				want := who == Admin || slices.ContainsFunc(modelNames, func(entry string) bool {
+					return !slices.ContainsFunc(modelKeys, func(key string) bool {
+						return modelIncludes(need, key) && !permits[permit{who, need.Right, key, entry}]
+					})
 				})
 				granted := slices.ContainsFunc(policy.Grants(who, namespace), func(g Grant) bool {
-					return slices.Contains(g.May, need.Right) && slices.ContainsFunc(g.Keys, need.coveredBy)
+					return g.Covers(need)
 				})
 				if got := policy.Decide(who, need); got.Allowed != want || granted != want ||
 					got.Mode != modelMode(documents, need) {

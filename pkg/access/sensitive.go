@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// A sensitive prefix marks keys that hold secrets. Their access rules are enforced in every mode, and a header
-// tells clients to hide their values.
+// A sensitive prefix marks keys that hold secrets. Their access rules are enforced in every mode, a wider rule for
+// Anonymous doesn't cover them, and a header tells clients to hide their values.
 
 // MaxSensitive limits the sensitive prefixes of one namespace.
 const MaxSensitive = 16
@@ -27,13 +27,22 @@ const maxSensitiveHeaderBytes = 2 << 10
 // Settings and Access permissions, which concern no key.
 func (p *Policy) Sensitive(need Need) (prefixes []string) {
 	d := p.documents[need.Namespace]
-	if d == nil || need.Right == Settings || need.Right == Access {
+	if d == nil {
 		return nil
 	}
-	needsPrefix := need.Prefix || need.Name == ""
 	for _, prefix := range d.Sensitive {
-		// Either the need lies inside the sensitive prefix, or it is a wider prefix that contains it.
-		if strings.HasPrefix(need.Name, prefix) || (needsPrefix && strings.HasPrefix(prefix, need.Name)) {
+		if need.overlaps(prefix) {
+			prefixes = append(prefixes, prefix)
+		}
+	}
+	return prefixes
+}
+
+// sensitiveBelow returns the sensitive prefixes that lie strictly inside one of a rule's keys.
+func (p *Policy) sensitiveBelow(namespace string, keys []string) (prefixes []string) {
+	for _, prefix := range p.Sensitive(Need{Namespace: namespace}) {
+		inside := Need{Name: prefix, Prefix: true}
+		if slices.ContainsFunc(keys, func(key string) bool { return key != prefix && inside.coveredBy(key) }) {
 			prefixes = append(prefixes, prefix)
 		}
 	}

@@ -81,6 +81,15 @@ test('a grant on a key is not a grant on a prefix', () => {
   assert.ok(may({ mode: 'report', grants: [] }, 'write', ''));
 });
 
+test('a grant stops at its sensitive prefixes', () => {
+  const grant = { may: ['read', 'write'], keys: ['db/', 'db/keys/public', 'app/'], stopsAt: ['db/keys/'] };
+  const caller = { mode: 'enforced', grants: [grant] };
+  const paths = ['db/', 'db/keys/', 'db/keys/private', 'db/keys/public', 'db/url', 'db/keys', 'db/pool/'];
+  assert.deepEqual(paths.filter((path) => may(caller, 'read', path)), ['db/keys/public', 'db/url', 'db/keys', 'db/pool/']);
+  assert.deepEqual(scopes(caller, 'read'), ['app/', 'db/keys/public']);
+  assert.deepEqual(scopes(caller, 'write'), ['app/', 'db/']);
+});
+
 test('the diagnosis names members near a limit', () => {
   const [healthy] = diagnose({ ready: true, leader: 'a', members: Array(5).fill({ role: 'Voter', reachable: true }) });
   assert.equal(healthy.advice, 'Writes need 3 of 5 voters. It keeps working if 2 of them fail.');

@@ -153,3 +153,16 @@ test('an open namespace asks a visitor to sign in for its listing, and serves it
   await click(page, 'Reveal secret');
   await see(page, MARKER);
 });
+
+test('under a rule for anonymous, a visitor reads the keys beside a sensitive prefix, and no request fails', async (t) => {
+  const forAnybody = [{ who: ['anonymous'], may: ['read'], keys: ['demo/', 'docs/'] }];
+  await commit(cluster, 'demo', { 'demo/greeting': 'public4', 'demo/password': MARKER, 'docs/greeting': 'public5' });
+  await send(cluster, 'PUT', '/v1/access/demo', { mode: 'enforced', rules: forAnybody, sensitive: ['demo/password'] });
+  await send(cluster, 'PUT', '/v1/access/shop', { mode: 'enforced' });
+  const page = await open(t, browser, `${cluster.url}/console/#/keys/demo/demo/greeting`);
+  await see(page, 'public4');
+  await go(page, '#/keys/demo/demo/password');
+  await see(page.locator('#content'), 'No access');
+  await go(page, '#/search?search=greeting');
+  await see(page, 'public5');
+});

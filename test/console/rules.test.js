@@ -192,3 +192,16 @@ test('the readers of a key are those that the node admits', async (t) => {
   await go(page, '#/access/who/db/');
   await card.getByRole('listitem').filter({ hasText: 'token:key' }).getByText('only').waitFor();
 });
+
+test('anonymous is no reader of a sensitive key below its rule', async (t) => {
+  const rules = [rule('anonymous', ['read'], ['demo/'])];
+  await send(cluster, 'PUT', '/v1/access/stops', { mode: 'enforced', rules, sensitive: ['demo/password'] });
+  const page = await visit(t, '#/access/stops/demo/greeting');
+  const card = page.locator('section', { hasText: 'Who may read' });
+  await card.getByText('Rule 1 of stops', { exact: true }).waitFor();
+  await go(page, '#/access/stops/demo/');
+  await card.getByText('Rule 1 of stops, except for sensitive keys').waitFor();
+  await go(page, '#/access/stops/demo/password');
+  await card.getByText('stops/demo/password').waitFor();
+  assert.doesNotMatch(await card.textContent(), /anonymous|Anyone/);
+});

@@ -30,18 +30,23 @@ func (c *Call) denialError() error {
 		return fmt.Errorf("%w: %w", config.ErrOverloaded, c.authErr)
 	}
 	detail := "the request has no credentials"
-	if unmet := slices.DeleteFunc(slices.Clone(c.needs), c.May); len(unmet) > 0 {
-		detail = DescribeMissing(c.policy, c.caller, unmet...) + DescribeSensitive(c.policy, unmet...)
+	unmet := slices.DeleteFunc(slices.Clone(c.needs), c.May)
+	if len(unmet) > 0 {
+		detail = DescribeMissing(c.policy, c.caller, unmet...)
 	}
-	if c.caller.Name == access.Anonymous {
-		return &problem.Error{Kind: problem.Unauthenticated, Cause: problem.CauseMissing, Detail: detail}
+	if c.caller.Name != access.Anonymous {
+		return problem.Forbidden.Because("%s", detail)
 	}
-	return problem.Forbidden.Because("%s", detail)
+	denial := &problem.Error{Kind: problem.Unauthenticated, Cause: problem.CauseMissing, Detail: detail}
+	if c.request.OnlyReads {
+		denial.Advice = adviseRule(c.policy, unmet)
+	}
+	return denial
 }
 
 // DescribeMissing names the permissions that a caller lacks. unmet must not be empty. It adds hints for the
 // first one: the other keys on which the caller has that right, and why a rule that seems to match the caller
-// doesn't.
+// doesn't. It also says if a sensitive prefix is the cause.
 func DescribeMissing(policy *access.Policy, caller access.Caller, unmet ...access.Need) string {
 	text := caller.Name + " lacks " + joinTruncated(unmet, access.Need.String)
 	var grantedKeys []string
@@ -59,7 +64,7 @@ func DescribeMissing(policy *access.Policy, caller access.Caller, unmet ...acces
 	if caller.MissingClaim != "" {
 		text += fmt.Sprintf("; it has no teams, because its ID token lacks the claim %s", caller.MissingClaim)
 	}
-	return text
+	return text + describeSensitive(policy, unmet)
 }
 
 // joinTruncated joins the names of up to maxListedItems items, and counts the rest.

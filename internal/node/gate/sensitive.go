@@ -33,15 +33,39 @@ func (c *Call) setSensitiveHeader() {
 	}
 }
 
-// DescribeSensitive returns a suffix for DescribeMissing if the namespace's mode would serve the request, but a
-// sensitive prefix prevents that. Otherwise it returns "".
-func DescribeSensitive(policy *access.Policy, unmet ...access.Need) string {
+// describeSensitive returns a suffix for DescribeMissing if a rule for anonymous, or the namespace's mode, would serve
+// the request, but a sensitive prefix prevents that. Otherwise it returns "", so that a caller without any access
+// doesn't learn the prefixes.
+func describeSensitive(policy *access.Policy, unmet []access.Need) string {
 	for _, need := range unmet {
 		prefixes := policy.Sensitive(need)
-		mode := policy.Mode(need.Namespace)
-		if len(prefixes) > 0 && mode != access.Enforced {
-			return fmt.Sprintf("; prefix %q is sensitive, so a request that overlaps it needs a rule, also in mode %s; "+
-				"ask for other keys, or use credentials that have a rule", prefixes[0], mode)
+		if len(prefixes) == 0 {
+			continue
+		}
+		const remedy = "ask for other keys, or use credentials that have a rule"
+		if prefix := stoppingPrefix(policy, need, prefixes); prefix != "" {
+			return fmt.Sprintf("; prefix %q is sensitive, and a rule for anonymous stops at it; %s", prefix, remedy)
+		}
+		if mode := policy.Mode(need.Namespace); mode != access.Enforced {
+			return fmt.Sprintf("; prefix %q is sensitive, so a request that overlaps it needs a rule, also in mode %s; %s",
+				prefixes[0], mode, remedy)
+		}
+	}
+	return ""
+}
+
+// stoppingPrefix returns one of the sensitive prefixes that keeps a rule for anonymous from covering need, or "".
+func stoppingPrefix(policy *access.Policy, need access.Need, sensitive []string) string {
+	for _, grant := range policy.Grants(access.Anonymous, need.Namespace) {
+		grant.StopsAt = nil
+		if !grant.Covers(need) {
+			continue
+		}
+		for _, prefix := range sensitive {
+			grant.StopsAt = append(grant.StopsAt, prefix)
+			if !grant.Covers(need) {
+				return prefix
+			}
 		}
 	}
 	return ""

@@ -124,3 +124,20 @@ func TestAWriteUnderAConfigSetNamesTheOwner(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyLocalConfigSetsAttachSchemasWithoutARule(t *testing.T) {
+	a := newOperatorAPI(t, access.Enforced)
+	for _, c := range []struct {
+		assertion, namespace string
+		status               int
+	}{
+		{"configsets:pay/db; local", "pay", 201},
+		{"configsets:pay/db; local", "shop", 403},
+		{"configsets:pay/db", "pay", 403},
+		{"configchannels:pay/db; local", "pay", 403},
+		{"configexports:pay/db; local", "pay", 403},
+	} {
+		q := jsonPut("/v1/schemas/"+c.namespace+"/db/", "{}", "Conclave-Assert: "+c.assertion)
+		a.do(as(operatorToken, q)).want(t, c.status, "-")
+	}
+}

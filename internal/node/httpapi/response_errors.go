@@ -243,4 +243,7 @@ func (p *problemBody) addRemedy(k *problem.Kind, err error) {
 			p.Detail += ". " + remedies[k.Code]
 		}
 	}
+	if problemErr, ok := errors.AsType[*problem.Error](err); ok && problemErr.Advice != "" {
+		p.Detail += " " + problemErr.Advice
+	}
 }

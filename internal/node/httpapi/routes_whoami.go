@@ -134,7 +134,7 @@ func explainPermission(policy *access.Policy, caller access.Caller, need access.
 		Detail:  fmt.Sprintf("%s has %s", who, need),
 	}
 	if !d.Allowed {
-		result.Detail = gate.DescribeMissing(policy, caller, need) + gate.DescribeSensitive(policy, need)
+		result.Detail = gate.DescribeMissing(policy, caller, need)
 		if d.Passes() {
 			result.Detail += fmt.Sprintf("; mode %s serves the request anyway", d.Mode)
 		}

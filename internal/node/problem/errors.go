@@ -18,6 +18,8 @@ type Error struct {
 	Allow string
 	// Cause is the reason for a 401.
 	Cause string
+	// Advice, if not empty, follows the general remedy in the response.
+	Advice string
 	// Err, if not nil, is the store's error that this failure counts as.
 	Err error
 }

@@ -192,12 +192,19 @@ export function formatRules({ mode, minimumMode, auditReads, rules, sensitive, g
 export function readersOf(namespace, path, namespaceRules, clusterRules) {
   /** @param {Rules | null} document @param {string} owner */
   const readersIn = (document, owner) => (document?.rules ?? []).flatMap(({ who, may, keys }, index) => {
-    const coversPath = keys.some((key) => covers(key, path));
-    const only = coversPath ? [] : keys.filter((key) => covers(path, key));
-    if (!may.includes('read') || !(coversPath || only.length)) return [];
-    return who.map((subject) => ({
-      who: subject, source: `Rule ${index + 1} of ${owner}`, only, members: membersOf(subject, clusterRules)
-    }));
+    if (!may.includes('read')) return [];
+    return who.flatMap((subject) => {
+      // A rule for anonymous stops at each sensitive prefix, unless its key lies inside that prefix.
+      const stopsAt = subject === 'anonymous' ? namespaceRules.sensitive : [];
+      const usable = keys.filter((key) => stopsAt.every((prefix) => !path.startsWith(prefix) || key.startsWith(prefix)));
+      const coversPath = usable.some((key) => covers(key, path));
+      const only = coversPath ? [] : usable.filter((key) => covers(path, key));
+      if (!coversPath && only.length === 0) return [];
+      const stopsInside = stopsAt.some((prefix) =>
+        covers(path, prefix) && usable.some((key) => key !== prefix && covers(key, prefix)));
+      const source = `Rule ${index + 1} of ${owner}${stopsInside ? ', except for sensitive keys' : ''}`;
+      return { who: subject, source, only, members: membersOf(subject, clusterRules) };
+    });
   });
   return [...readersIn(namespaceRules, namespace), ...readersIn(clusterRules, 'the cluster')];
 }

@@ -3,12 +3,20 @@ import { isPrefix } from './route.js';
 
 /**
  * The signed-in identity and its grants. Unless `mode` is "enforced", the console assumes every permission.
+ * `stopsAt` lists the sensitive prefixes at which a rule for anonymous stops.
  * @typedef {{who: string, groups?: string[], expires?: string, warning?: string, mode: string,
- *   grants: {may: string[], keys: string[]}[]}} Caller
+ *   grants: {may: string[], keys: string[], stopsAt?: string[]}[]}} Caller
  */
 
 /** Reports whether a scope includes a path. @param {string} scope a rule's key or prefix @param {string} path */
 export const covers = (scope, path) => (isPrefix(scope) ? path.startsWith(scope) : path === scope);
+
+/**
+ * Reports whether a scope includes a path, if it stops at the sensitive prefixes that it doesn't lie inside.
+ * @param {string} scope @param {string} path @param {string[]} [stopsAt]
+ */
+const reaches = (scope, path, stopsAt = []) => covers(scope, path) && stopsAt.every((sensitive) =>
+  scope.startsWith(sensitive) || !(path.startsWith(sensitive) || (isPrefix(path) && sensitive.startsWith(path))));
 
 /**
  * Returns the disjoint keys and prefixes under prefix on which the caller has a permission.
@@ -18,7 +26,9 @@ export const covers = (scope, path) => (isPrefix(scope) ? path.startsWith(scope)
  */
 export function scopes(caller, right, prefix = '') {
   if (may(caller, right, prefix)) return [prefix];
-  const all = [...new Set(granted(caller, right))].filter((scope) => scope.startsWith(prefix));
+  const all = [...new Set(granted(caller, right))].filter((scope) => scope.startsWith(prefix))
+    // A prefix is read in one request, which fails if the grant stops inside it. Writes name single keys.
+    .filter((scope) => right !== 'read' || may(caller, right, scope));
   return all.filter((scope) => !all.some((other) => other !== scope && covers(other, scope))).sort();
 }
 
@@ -29,7 +39,8 @@ export function scopes(caller, right, prefix = '') {
  * @param {string} path
  */
 export function may(caller, right, path) {
-  return caller.mode !== 'enforced' || granted(caller, right).some((scope) => covers(scope, path));
+  return caller.mode !== 'enforced' || caller.grants.some((grant) =>
+    grant.may.includes(right) && grant.keys.some((scope) => reaches(scope, path, grant.stopsAt)));
 }
 
 /**

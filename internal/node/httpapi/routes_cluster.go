@@ -33,6 +33,8 @@ type ClusterStatus struct {
 	Members      []ClusterMember `json:"members"`
 	// Limits is filled in by this package, and only on request, because released OpenAPI schemas forbid new fields.
 	Limits []limits.Use `json:"limits,omitempty"`
+	// Warning names a risk in this member's settings, or is empty. A survey sends it as a Conclave-Warning.
+	Warning string `json:"-"`
 }
 
 // ClusterMember describes one member of the cluster.
@@ -85,6 +87,9 @@ func (h *Handler) getCluster(w http.ResponseWriter, r *http.Request, to target) 
 	}
 	if status.Members == nil {
 		status.Members = []ClusterMember{}
+	}
+	if survey && status.Warning != "" {
+		w.Header().Add("Conclave-Warning", status.Warning)
 	}
 	meta := h.gate.Standing()
 	status.Revision, status.FeatureLevel = meta.Revision, h.gate.FeatureLevel()

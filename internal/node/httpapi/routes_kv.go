@@ -37,8 +37,10 @@ func (h *Handler) getKey(w http.ResponseWriter, r *http.Request, to target) erro
 	}
 	if read.wait.timeout > 0 {
 		scopes := []config.Scope{config.WatchKey(to.namespace, to.name)}
+		// Only this copy goes to the heap, which saves a plain read its largest allocation.
+		polled := read
 		return h.poll(w, r, to,
-			gate.WaitOptions{Scopes: scopes, Timeout: read.wait.timeout, ReadOptions: read.readOpts}, read)
+			gate.WaitOptions{Scopes: scopes, Timeout: read.wait.timeout, ReadOptions: read.readOpts}, &polled)
 	}
 	if read.entry, read.meta, err = to.call.Get(r.Context(), to.namespace, to.name, read.readOpts); err != nil {
 		return err
@@ -56,17 +58,17 @@ func (k *keyRead) readOnce(
 }
 
 // parseKeyRead parses a GET or HEAD request for a key.
-func parseKeyRead(r *http.Request, to target) (*keyRead, error) {
-	read := &keyRead{namespace: to.namespace, key: to.name, accept: r.Header["Accept"]}
+func parseKeyRead(r *http.Request, to target) (keyRead, error) {
+	read := keyRead{namespace: to.namespace, key: to.name, accept: r.Header["Accept"]}
 	var err error
 	if read.wantsEnvelope, err = readFlag(to.query, "meta"); err != nil {
-		return nil, err
+		return read, err
 	}
 	if read.readOpts, err = readOptions(to.query); err != nil {
-		return nil, err
+		return read, err
 	}
 	if read.ifNoneMatch, err = readTags(r.Header, "If-None-Match"); err != nil {
-		return nil, err
+		return read, err
 	}
 	// A past revision or a release never changes, so there is nothing to wait for.
 	if fixed, err := readAsOf(to, &read.readOpts); fixed || err != nil {

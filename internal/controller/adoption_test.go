@@ -19,7 +19,7 @@ func TestAdoptionKeepsTheCAAndTokensOnAnAPIServer(t *testing.T) {
 	c := e.ready(t)
 	before := c.resource()
 	objects := append(ownedObjects(before), named(&corev1.ConfigMap{}, before, "cfg-ca"))
-	for _, name := range []string{"cfg-admin", "cfg-operator", "cfg-ca-key", "cfg-tls"} {
+	for _, name := range []string{"cfg-admin", "cfg-operator", "cfg-ca-key", "cfg-tls", "cfg-issuer"} {
 		objects = append(objects, named(&corev1.Secret{}, before, name))
 	}
 	c.must(e.admin.Delete(t.Context(), before))

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
@@ -15,7 +16,7 @@ import (
 
 func accessStore(t testing.TB, o config.StoreOptions) (*config.Store, *fakeReplicator) {
 	store, fake := newStore(t, o)
-	fake.Apply(&config.FirstLevel{Level: config.AccessLevel})
+	fake.Apply(&config.FirstLevel{Level: feature.AccessLevel})
 	return store, fake
 }
 

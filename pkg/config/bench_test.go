@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 )
@@ -51,7 +52,7 @@ func BenchmarkApplyAndPrune(b *testing.B) {
 
 // BenchmarkApplyAndArchive is the worst case of RetentionLevel: each put also moves a write into a full archive.
 func BenchmarkApplyAndArchive(b *testing.B) {
-	benchmarkApply(b, fill(b, sizedLog(b, config.RetentionLevel, 16<<20)))
+	benchmarkApply(b, fill(b, sizedLog(b, feature.RetentionLevel, 16<<20)))
 }
 
 func benchmarkApply(b *testing.B, l *log) {

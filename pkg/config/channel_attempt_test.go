@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -22,7 +23,7 @@ func TestAnAttemptNeedsLevel7AndSurvivesASnapshot(t *testing.T) {
 	}
 	for name, edit := range edits {
 		t.Run(name, func(t *testing.T) {
-			for level, want := range map[uint64]error{config.FleetLevel: config.ErrFeatureLevel, config.RetryLevel: nil} {
+			for level, want := range map[uint64]error{feature.FleetLevel: config.ErrFeatureLevel, feature.RetryLevel: nil} {
 				store, fake := newStore(t, config.StoreOptions{})
 				fake.Apply(&config.FirstLevel{Level: level}, put("a/k", "1"), makeRelease("v1", "a/", 0),
 					put("a/k", "2"), makeRelease("v2", "a/", 0))

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 )
@@ -22,7 +23,7 @@ func layersStore(t *testing.T, level uint64) (*config.Store, *fakeReplicator) {
 }
 
 func TestLayersNeedLevel8(t *testing.T) {
-	store, fake := layersStore(t, config.LayersLevel-1)
+	store, fake := layersStore(t, feature.LayersLevel-1)
 	change := statetest.LayeredChannel("base/")
 	fails(t, config.ErrFeatureLevel)(store.SetChannel(t.Context(), change))
 	fails(t, config.ErrFeatureLevel)(store.MakeRelease(t.Context(), layeredRelease("base/")))
@@ -36,7 +37,7 @@ func TestLayersNeedLevel8(t *testing.T) {
 }
 
 func TestLayeredReleaseHoldsOnlyLayers(t *testing.T) {
-	store, fake := layersStore(t, config.LayersLevel)
+	store, fake := layersStore(t, feature.LayersLevel)
 	fails(t, config.ErrNotFound)(store.MakeRelease(t.Context(), layeredRelease("empty/")))
 	fails(t, nil)(store.MakeRelease(t.Context(), layeredRelease("staging/", "empty/", "base/")))
 	release := store.Current().Releases("pay")[0]
@@ -61,7 +62,7 @@ func TestLayeredReleaseHoldsOnlyLayers(t *testing.T) {
 }
 
 func TestLayersSurviveSnapshotAtLimit(t *testing.T) {
-	store, fake := layersStore(t, config.LayersLevel)
+	store, fake := layersStore(t, feature.LayersLevel)
 	layers := []string{"staging/", "base/"}
 	for len(layers) < config.MaxLayers {
 		layers = append(layers, fmt.Sprintf("%0*d/", config.MaxKeyBytes-1, len(layers)))

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 )
@@ -21,7 +22,7 @@ import (
 // channelStore has the releases v1 and v2 of a/.
 func channelStore(t testing.TB) (*config.Store, *fakeReplicator) {
 	store, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: config.ChannelLevel}, put("a/k", "1"),
+	fake.Apply(&config.FirstLevel{Level: feature.ChannelLevel}, put("a/k", "1"),
 		makeRelease("v1", "a/", 0), put("a/k", "2"), makeRelease("v2", "a/", 0))
 	return store, fake
 }
@@ -75,7 +76,7 @@ func TestTheFleetNeedsLevel6AndSurvivesASnapshot(t *testing.T) {
 	}
 
 	store, fake = newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: config.FleetLevel}, put("a/k", "1"),
+	fake.Apply(&config.FirstLevel{Level: feature.FleetLevel}, put("a/k", "1"),
 		makeRelease("v1", "a/", 0), put("a/k", "2"), makeRelease("v2", "a/", 0))
 	fake.Apply(rollingChannel(store.Current()))
 	fails(t, nil)(store.SetChannel(t.Context(), change))
@@ -229,7 +230,7 @@ func (m *channelModel) deleteRelease(ref config.ReleaseRef) error {
 
 func TestChannelsAgreeWithAModel(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: config.ChannelLevel}, put("a/k", "1"), put("b/k", "1"))
+	fake.Apply(&config.FirstLevel{Level: feature.ChannelLevel}, put("a/k", "1"), put("b/k", "1"))
 	m, random := &channelModel{map[config.ReleaseRef]string{}, map[string]*config.Channel{}}, rand.New(rand.NewPCG(5, 5))
 	keyBytes, refs, results := store.Current().LiveBytes, make([]config.ReleaseRef, 4), map[error]int{}
 	for step := range 4000 {
@@ -289,7 +290,7 @@ func TestChannelsAgreeWithAModel(t *testing.T) {
 
 func TestTheLargestPolicyEventSurvivesASnapshot(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: config.PolicyEventLevel})
+	fake.Apply(&config.FirstLevel{Level: feature.PolicyEventLevel})
 	for revision, letter := range []string{"a", "b"} {
 		policy := config.DefaultChannelPolicy(strings.Repeat(letter, config.MaxKeyBytes))
 		for i := range config.MaxChannelItems {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
@@ -31,7 +32,7 @@ func (b because) Encode() ([]byte, error) {
 
 func newestLog(t *testing.T) *log {
 	l := newLog(t)
-	l.Apply(&config.FirstLevel{Level: config.ReasonLevel})
+	l.Apply(&config.FirstLevel{Level: feature.ReasonLevel})
 	return l
 }
 
@@ -128,8 +129,6 @@ func wholeActivity(t *testing.T, v *config.View, o config.ActivityOptions) (all 
 
 func TestReasonsAndRevertsNeedLevel5(t *testing.T) {
 	store, fake := releaseStore(t, config.StoreOptions{})
-	fails(t, config.ErrFeatureLevel)(store.Put(config.WithAuthority(t.Context(), config.Authority{Reason: "why"}),
-		*put("a", "1")))
 	fails(t, config.ErrFeatureLevel)(store.Revert(t.Context(), config.Revert{Namespace: "pay", Revision: 1}))
 	fails(t, nil)(store.Put(t.Context(), *put("a", "1")))
 	if !bytes.Equal(fake.proposed, encode(t, put("a", "1"))) {

@@ -5,23 +5,34 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-func TestOlderDraftsNeedLevelTwo(t *testing.T) {
-	store, fake := newStore(t, config.StoreOptions{})
-	attach := config.AttachSchema{
-		Namespace: "pay", Document: []byte(`{"$schema":"http://json-schema.org/draft-07/schema#"}`),
-	}
-	if _, err := store.AttachSchema(t.Context(), attach); !errors.Is(err, config.ErrFeatureLevel) ||
-		store.Revision() != 0 {
-		t.Fatalf("at level 1: %v, revision %d", err, store.Revision())
-	}
-	fake.barrier = func(context.Context) error { // This member lags behind the raise.
-		fake.Apply(&config.PutSettings{Settings: config.Settings{FeatureLevel: 2}})
-		return nil
-	}
-	if _, err := store.AttachSchema(t.Context(), attach); err != nil {
-		t.Errorf("at level 2: %v", err)
+func TestWritesWaitBelowMinLevel(t *testing.T) {
+	for level := uint64(feature.FirstLevel); level <= feature.NewestLevel; level++ {
+		for _, kind := range writeKinds {
+			var waits int
+			var setUp func() error
+			store, fake := newStore(t, config.StoreOptions{BeforeFirstWrite: func(context.Context) error {
+				waits++
+				return setUp()
+			}})
+			fake.Apply(raise(level), put("a", "1"), attach("s/", "true"))
+			if level < feature.MinLevel {
+				setUp = func() error { return errBroken }
+				if err := writeOfKind(t.Context(), store, kind); !errors.Is(err, errBroken) || fake.proposed != nil {
+					t.Errorf("level %d, %s: got %v and the proposal %x, want only the error of the wait",
+						level, kind, err, fake.proposed)
+				}
+			}
+			waits = 0
+			setUp = func() error { return fake.Apply(raise(feature.MinLevel)).Err() }
+			err := writeOfKind(t.Context(), store, kind)
+			if err != nil || (waits > 0) != (level < feature.MinLevel) {
+				t.Errorf("level %d, %s: got %v after %d waits, want success, and a wait only below level %d",
+					level, kind, err, waits, feature.MinLevel)
+			}
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 	"github.com/conclave-dev/conclave/test/tier"
@@ -36,7 +37,7 @@ func newFloorModelState() *config.State {
 	s := statetest.Limits{
 		Quota: modelQuota, AgeMillis: modelAgeMillis, Revisions: modelRevisions, Bytes: floorModelBytes,
 	}.NewState()
-	config.SetLevel(s, config.FloorLevel)
+	config.SetLevel(s, feature.FloorLevel)
 	s.Publish()
 	return s
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 )
@@ -25,7 +26,7 @@ func newFloorStore(t *testing.T, level uint64) (*config.Store, *fakeReplicator) 
 
 func TestAFloodEvictsOnlyItsOwnHistory(t *testing.T) {
 	for _, size := range []int{0, 200_000} {
-		for _, level := range []uint64{config.FloorLevel - 1, config.FloorLevel} {
+		for _, level := range []uint64{feature.FloorLevel - 1, feature.FloorLevel} {
 			store, fake := newFloorStore(t, level)
 			good := fake.Apply(put("db", "good")).Revision
 			fake.Apply(put("db", "bad"))
@@ -37,7 +38,7 @@ func TestAFloodEvictsOnlyItsOwnHistory(t *testing.T) {
 					level, size, v.HistoryBytesOf("noisy"), v.HistoryBytes, v.Floor("noisy"))
 			}
 			var want error
-			if level < config.FloorLevel {
+			if level < feature.FloorLevel {
 				want = config.ErrPruned
 			} else if received := drain(t, follow(t, store, "pay", "", good)); len(received) != 1 {
 				t.Errorf("size %d: a watch from revision %d gets %q", size, good, received)
@@ -60,7 +61,7 @@ func TestALoneNamespaceKeepsAsMuchAsWithoutFloors(t *testing.T) {
 	var logs [2]*log
 	for i := range logs {
 		logs[i] = statetest.Limits{Quota: 1 << 20, AgeMillis: statetest.Day, Revisions: 10, Bytes: 50_000}.NewLog(t)
-		config.SetLevel(logs[i].State, config.FloorLevel-uint64(i))
+		config.SetLevel(logs[i].State, feature.FloorLevel-uint64(i))
 	}
 	for i := range 1000 {
 		for _, l := range logs {
@@ -74,7 +75,7 @@ func TestALoneNamespaceKeepsAsMuchAsWithoutFloors(t *testing.T) {
 }
 
 func TestAPurgedValueIsInNoReply(t *testing.T) {
-	store, fake := newFloorStore(t, config.FloorLevel)
+	store, fake := newFloorStore(t, feature.FloorLevel)
 	ctx := t.Context()
 	txn := config.Txn{
 		Namespace:   "pay",
@@ -117,7 +118,7 @@ func TestAPurgedValueIsInNoReply(t *testing.T) {
 }
 
 func TestOthersDoNotMoveANamespacesPurge(t *testing.T) {
-	_, fake := newFloorStore(t, config.FloorLevel)
+	_, fake := newFloorStore(t, feature.FloorLevel)
 	fake.Apply(put("db", "leaked"), put("db", "rotated"), &config.Put{Namespace: "shop", Key: "k"})
 	purged := fake.Apply(&config.Purge{Namespace: "pay"}).Revision
 	fake.Apply(put("db", "later"))
@@ -131,7 +132,7 @@ func TestOthersDoNotMoveANamespacesPurge(t *testing.T) {
 }
 
 func TestAPurgeNeedsItsLevel(t *testing.T) {
-	store, _ := newFloorStore(t, config.FloorLevel-1)
+	store, _ := newFloorStore(t, feature.FloorLevel-1)
 	if _, err := store.Purge(t.Context(), config.Purge{Namespace: "pay"}); !errors.Is(err, config.ErrFeatureLevel) {
 		t.Error(err)
 	}
@@ -139,7 +140,7 @@ func TestAPurgeNeedsItsLevel(t *testing.T) {
 
 func TestALongPurgeHidesAtOnceAndDropsInSteps(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: config.FloorLevel})
+	fake.Apply(&config.FirstLevel{Level: feature.FloorLevel})
 	for i := range 3 * config.PurgeSteps {
 		fake.Apply(put(fmt.Sprint("k", i%5), "hunter2"), &config.Put{Namespace: "shop", Key: "k"})
 	}
@@ -172,7 +173,7 @@ func TestALongPurgeHidesAtOnceAndDropsInSteps(t *testing.T) {
 func TestARestoredOrRecoveredStoreFinishesAPendingPurge(t *testing.T) {
 	const now = 1_800_000_000_000_000
 	_, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: config.FloorLevel})
+	fake.Apply(&config.FirstLevel{Level: feature.FloorLevel})
 	for range 3 * config.PurgeSteps {
 		fake.Apply(put("db", "hunter2"))
 	}
@@ -200,7 +201,7 @@ func TestARestoredOrRecoveredStoreFinishesAPendingPurge(t *testing.T) {
 
 func TestTheFloorsAreBounded(t *testing.T) {
 	l := newLog(t)
-	l.Apply(&config.FirstLevel{Level: config.FloorLevel}, put("a", "1"))
+	l.Apply(&config.FirstLevel{Level: feature.FloorLevel}, put("a", "1"))
 	for i := range config.MaxFloors + 1 {
 		if floor := l.State.View().Floor("pay"); floor != 0 {
 			t.Fatalf("%d purges raised another namespace's floor to %d", i, floor)
@@ -218,7 +219,7 @@ func TestTheFloorsAreBounded(t *testing.T) {
 
 // A restored store has two kinds of missing revisions. Only the skipped ones are pruned for everybody.
 func TestEvictedRevisionsAreNotTakenForSkippedOnes(t *testing.T) {
-	store, fake := newFloorStore(t, config.FloorLevel)
+	store, fake := newFloorStore(t, feature.FloorLevel)
 	old := fake.Apply(put("db", "old")).Revision
 	if err := fake.State.Reopen(1); err != nil {
 		t.Fatal(err)
@@ -244,7 +245,7 @@ func TestInterruptedPurgeHasUnknownOutcome(t *testing.T) {
 		"fault":     func(r *racing) { r.Apply(unknownCommand{}) },
 	} {
 		store, fake := newRacingStore(t)
-		fake.Apply(&config.FirstLevel{Level: config.FloorLevel})
+		fake.Apply(&config.FirstLevel{Level: feature.FloorLevel})
 		for changes := 0; changes < 3*config.PurgeSteps; changes += 100 {
 			fake.Apply(statetest.LargeTxn("k", 100))
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
@@ -134,7 +135,7 @@ func addLevel9Examples(t *testing.T, written map[string][]byte) {
 	}
 	written["settings with versions"] = encode(t, settings)
 	l := newLog(t)
-	l.Apply(&config.FirstLevel{Level: config.RetentionLevel}, put("k", "1"), because{"why", put("k", "2")},
+	l.Apply(&config.FirstLevel{Level: feature.RetentionLevel}, put("k", "1"), because{"why", put("k", "2")},
 		makeRelease("v1", "", 0), makeRelease("v2", "", 0), settings)
 	l.Idle(1, config.Stamp{ElapsedMillis: 2})
 	frames := statetest.Payloads(snapshot(t, l.State))

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
@@ -121,7 +122,7 @@ func TestAPageWaitsNoLongerThanAReadMay(t *testing.T) {
 // ErrParked promises that the write is never applied, so the command must stay out of the log.
 func TestWriteIsNotProposedAfterFault(t *testing.T) {
 	for _, kind := range writeKinds {
-		store, fake := preparedStore(t, config.AccessLevel)
+		store, fake := preparedStore(t, feature.AccessLevel)
 		// The state stops after the write has taken its view.
 		ctx := writer(t, "user:a", func(int) { fake.Apply(unknownCommand{}) })
 		err := writeOfKind(ctx, store, kind)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 	"github.com/conclave-dev/conclave/test/tier"
@@ -23,7 +24,7 @@ func sizedLog(t testing.TB, level uint64, historyBytes int64) *log {
 // archivingLog returns an empty log in which ageOut prunes all but the last revision. Keys keep versions writes.
 func archivingLog(t testing.TB, versions int64) *log {
 	return &log{T: t, State: statetest.NewStateWith(func(s *config.Settings) {
-		s.FeatureLevel, s.HistoryRevisions, s.HistoryVersions = config.RetentionLevel, 1, versions
+		s.FeatureLevel, s.HistoryRevisions, s.HistoryVersions = feature.RetentionLevel, 1, versions
 	})}
 }
 
@@ -113,7 +114,7 @@ func TestArchiveUndoesLastWrites(t *testing.T) {
 
 func TestStoreGetReadsArchivedVersion(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: config.RetentionLevel},
+	fake.Apply(&config.FirstLevel{Level: feature.RetentionLevel},
 		&config.PutSettings{Settings: config.Settings{HistoryRevisions: 1, HistoryVersions: 1}},
 		put("k", "good"), put("x", "1"), put("k", "bad"), makeRelease("v1", "", 0))
 	ageOut(&fake.log)
@@ -265,7 +266,7 @@ func TestProtectedWritesFollowSettings(t *testing.T) {
 		"longer age":      {config.Settings{HistoryAgeMillis: week + 1}, 0, 3},
 		"more revisions":  {config.Settings{HistoryRevisions: 10_001}, 0, 3},
 	} {
-		old := sizedLog(t, config.RetentionLevel-1, 1<<20)
+		old := sizedLog(t, feature.RetentionLevel-1, 1<<20)
 		old.Apply(&config.PutSettings{Settings: c.settings})
 		if got := old.State.View().Settings.ProtectedWrites(); got != 0 {
 			t.Errorf("%s: ProtectedWrites before the raise = %d, want 0", name, got)
@@ -274,7 +275,7 @@ func TestProtectedWritesFollowSettings(t *testing.T) {
 		if got := old.Restored().State.View().Settings.ProtectedWrites(); got != c.raised {
 			t.Errorf("%s: ProtectedWrites after the raise = %d, want %d", name, got, c.raised)
 		}
-		fresh := sizedLog(t, config.RetentionLevel, 1<<20)
+		fresh := sizedLog(t, feature.RetentionLevel, 1<<20)
 		fresh.Apply(&config.PutSettings{Settings: c.settings})
 		if got := fresh.State.View().Settings.ProtectedWrites(); got != c.fresh {
 			t.Errorf("%s: ProtectedWrites of a new store = %d, want %d", name, got, c.fresh)
@@ -284,14 +285,14 @@ func TestProtectedWritesFollowSettings(t *testing.T) {
 
 func raiseToLevel9(l *log) {
 	settings := l.State.View().Settings
-	settings.FeatureLevel = config.RetentionLevel
+	settings.FeatureLevel = feature.RetentionLevel
 	if err := l.Apply(&config.PutSettings{Settings: settings}).Err(); err != nil {
 		l.T.Fatal(err)
 	}
 }
 
 func TestRaiseKeepsForgettingAfterChosenAge(t *testing.T) {
-	l := sizedLog(t, config.RetentionLevel-1, 1<<20)
+	l := sizedLog(t, feature.RetentionLevel-1, 1<<20)
 	l.Apply(&config.PutSettings{Settings: config.Settings{HistoryAgeMillis: 14 * statetest.Day}})
 	l.Apply(put("k", "LEAKED"), put("k", "fine"))
 	raiseToLevel9(l)
@@ -304,7 +305,7 @@ func TestRaiseKeepsForgettingAfterChosenAge(t *testing.T) {
 
 func TestPutSettingsChecksHistoryVersions(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: config.RetentionLevel - 1})
+	fake.Apply(&config.FirstLevel{Level: feature.RetentionLevel - 1})
 	set := func(versions int64) (config.Result, error) {
 		return store.PutSettings(t.Context(), config.PutSettings{Settings: config.Settings{HistoryVersions: versions}})
 	}
@@ -317,7 +318,7 @@ func TestPutSettingsChecksHistoryVersions(t *testing.T) {
 
 func TestFullArchiveKeepsLastWritesLongest(t *testing.T) {
 	const limit = 200_000
-	l := sizedLog(t, config.RetentionLevel, limit)
+	l := sizedLog(t, feature.RetentionLevel, limit)
 	small := l.Apply(sizedPut("small", "k", "good", 100), sizedPut("small", "k", "bad", 100)).Revision
 	quiet := l.Apply(sizedPut("pay", "quiet", "good", 5000), sizedPut("pay", "quiet", "bad", 5000)).Revision
 	// Three writes of these keys exceed half of history, but one of each fits.
@@ -348,7 +349,7 @@ func TestFullArchiveKeepsLastWritesLongest(t *testing.T) {
 func TestArchiveKeepsHistoryWithinLimit(t *testing.T) {
 	tier.Long(t)
 	const limit = 21 << 20
-	l := sizedLog(t, config.RetentionLevel, limit)
+	l := sizedLog(t, feature.RetentionLevel, limit)
 	quiet := l.Apply(sizedPut("quiet", "k", "good", 25_000), sizedPut("quiet", "k", "bad", 25_000)).Revision
 	putKeys(l, 90_000, "a")
 	putKeys(l, 90_000, "b")

@@ -59,9 +59,9 @@ type undoFixture struct {
 	files []string
 }
 
-func newUndoFixture(t *testing.T, level uint64, historyBytes int, p past, files, fileBytes int) undoFixture {
+func newUndoFixture(t *testing.T, historyBytes int, p past, files, fileBytes int) undoFixture {
 	f := undoFixture{log: &log{T: t, State: statetest.NewStateWith(func(s *config.Settings) {
-		s.FeatureLevel, s.HistoryBytes = level, int64(historyBytes)
+		s.FeatureLevel, s.HistoryBytes = config.FeatureLevel, int64(historyBytes)
 	})}}
 	for i := range files {
 		f.files = append(f.files, fmt.Sprintf("app/%05d", i))
@@ -125,31 +125,29 @@ func (f undoFixture) rollsBack(l *log, files int) bool {
 func TestUndoBoundsHoldInFullStores(t *testing.T) {
 	tier.Long(t)
 	const historyBytes = 8 << 20
-	for _, level := range []uint64{config.ReleaseLevel, config.LayersLevel, config.RetentionLevel} {
-		for _, p := range pasts {
-			for _, fileBytes := range []int{20, 1000, 100_000} {
-				t.Run(fmt.Sprintf("level %d, %s, files of %d bytes", level, p.name, fileBytes), func(t *testing.T) {
-					files := min(config.MaxRevisionChanges, historyBytes/fileBytes)
-					f := newUndoFixture(t, level, historyBytes, p, files, fileBytes)
-					unwarned := f.mostWithoutWarning(files)
-					// The counts grow by half, and include the largest one without a warning.
-					counts := []int{unwarned, min(unwarned, config.MaxLargeTxnOperations)}
-					for count := files; count > unwarned/4 && count > 0; count = count * 2 / 3 {
-						counts = append(counts, count)
+	for _, p := range pasts {
+		for _, fileBytes := range []int{20, 1000, 100_000} {
+			t.Run(fmt.Sprintf("%s, files of %d bytes", p.name, fileBytes), func(t *testing.T) {
+				files := min(config.MaxRevisionChanges, historyBytes/fileBytes)
+				f := newUndoFixture(t, historyBytes, p, files, fileBytes)
+				unwarned := f.mostWithoutWarning(files)
+				// The counts grow by half, and include the largest one without a warning.
+				counts := []int{unwarned, min(unwarned, config.MaxLargeTxnOperations)}
+				for count := files; count > unwarned/4 && count > 0; count = count * 2 / 3 {
+					counts = append(counts, count)
+				}
+				slices.Sort(counts)
+				for _, count := range slices.Compact(counts) {
+					if f.canUndo(count) {
+						continue
 					}
-					slices.Sort(counts)
-					for _, count := range slices.Compact(counts) {
-						if f.canUndo(count) {
-							continue
-						}
-						t.Logf("the warning starts above %d files, and %d files were lost", unwarned, count)
-						if count <= unwarned {
-							t.Errorf("the delete of %d files got no warning, but can't be undone", count)
-						}
-						break
+					t.Logf("the warning starts above %d files, and %d files were lost", unwarned, count)
+					if count <= unwarned {
+						t.Errorf("the delete of %d files got no warning, but can't be undone", count)
 					}
-				})
-			}
+					break
+				}
+			})
 		}
 	}
 }
@@ -160,7 +158,7 @@ func TestBusyNamespaceLosesItsDeleteAsDocumented(t *testing.T) {
 	const historyBytes, fileBytes = 8 << 20, 20_000
 	for _, p := range pasts {
 		t.Run(p.name, func(t *testing.T) {
-			f := newUndoFixture(t, config.RetentionLevel, historyBytes, p, historyBytes/fileBytes, fileBytes)
+			f := newUndoFixture(t, historyBytes, p, historyBytes/fileBytes, fileBytes)
 			files := f.mostWithoutWarning(len(f.files))
 			rewrite := func(l *log, version int) { l.Apply(sizedPut("pay", "later", fmt.Sprint(version), fileBytes)) }
 			l := f.deleted(files)
@@ -191,21 +189,19 @@ func TestBusyNamespaceLosesItsDeleteAsDocumented(t *testing.T) {
 }
 
 func TestOrdinaryDeleteGetsNoUndoWarning(t *testing.T) {
-	for _, level := range []uint64{config.LayersLevel, config.RetentionLevel} {
-		full := past{live: func(l *log, bytes int) { rewriteFiles(l, 8, bytes/2, bytes) }}
-		f := newUndoFixture(t, level, 8<<20, full, 100, 5<<10)
-		if got := f.mostWithoutWarning(100); got != 100 {
-			t.Errorf("level %d warns above %d files of 5 KiB, want no warning for 100", level, got)
-		}
-		if !f.canUndo(100) {
-			t.Errorf("level %d can't undo the delete of 100 files of 5 KiB", level)
-		}
+	full := past{live: func(l *log, bytes int) { rewriteFiles(l, 8, bytes/2, bytes) }}
+	f := newUndoFixture(t, 8<<20, full, 100, 5<<10)
+	if got := f.mostWithoutWarning(100); got != 100 {
+		t.Errorf("the warning starts above %d files of 5 KiB, want no warning for 100", got)
+	}
+	if !f.canUndo(100) {
+		t.Error("the delete of 100 files of 5 KiB can't be undone")
 	}
 }
 
 func TestUndoWarningStartsAtTheLimitsOfARollback(t *testing.T) {
 	for fileBytes, files := range map[int]int{1: config.MaxRevisionChanges + 1, 8000: 1100} {
-		f := newUndoFixture(t, config.RetentionLevel, 256<<20, pasts[0], files, fileBytes)
+		f := newUndoFixture(t, 256<<20, pasts[0], files, fileBytes)
 		unwarned := f.mostWithoutWarning(files)
 		if unwarned == files || !f.canUndo(unwarned) || f.canUndo(unwarned+1) {
 			t.Errorf("the warning starts above %d files of %d bytes, want it where the rollback starts to fail",

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
@@ -34,7 +35,7 @@ func TestEmptyAccessDocumentsGiveWay(t *testing.T) {
 	}
 	add("first", config.ErrAccessFull) // An old log must replay to the same state.
 
-	raise := config.PutSettings{Settings: config.Settings{FeatureLevel: config.RetentionLevel}}
+	raise := config.PutSettings{Settings: config.Settings{FeatureLevel: feature.RetentionLevel}}
 	if _, err := store.PutSettings(t.Context(), raise); err != nil {
 		t.Fatal(err)
 	}

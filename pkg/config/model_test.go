@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 	"github.com/conclave-dev/conclave/test/tier"
@@ -371,8 +372,8 @@ func TestRandomCommandsDoWhatTheModelDoes(t *testing.T) {
 	again := newModelState()
 	for step := range steps {
 		if step >= steps/2 { // The second half has authors.
-			config.SetLevel(l.State, config.AccessLevel)
-			config.SetLevel(again, config.AccessLevel)
+			config.SetLevel(l.State, feature.AccessLevel)
+			config.SetLevel(again, feature.AccessLevel)
 			m.author = strings.Repeat("a", random.IntN(3)*random.IntN(200))
 		}
 		one := m.step(t, random, l)
@@ -423,7 +424,7 @@ func TestRandomCommandsOnEditedFilesDoWhatTheModelDoes(t *testing.T) {
 	}
 	fresh := func() *config.State {
 		s := statetest.Limits{Quota: quota, AgeMillis: modelAgeMillis, Revisions: modelRevisions, Bytes: 1 << 30}.NewState()
-		config.SetLevel(s, config.CompressionLevel)
+		config.SetLevel(s, feature.CompressionLevel)
 		return s
 	}
 	l, replayed, deltas := &log{T: t, State: fresh()}, fresh(), 0

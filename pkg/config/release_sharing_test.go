@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 )
@@ -30,7 +31,7 @@ func releaseGrowth(l *log, command statetest.Command) int64 {
 func TestReleasesPayForVersionOnce(t *testing.T) {
 	// A release costs 2,048 bytes and its name, and each reference 96 bytes. These numbers are part of the format.
 	const reference = 2048 + int64(len("v1")) + 96
-	l := sizedLog(t, config.RetentionLevel, 1<<20)
+	l := sizedLog(t, feature.RetentionLevel, 1<<20)
 	l.Apply(sizedPut("pay", "k", "LEAKED", 25_000))
 	copyBytes := releaseGrowth(l, makeRelease("v1", "", 0))
 	l.Apply(sizedPut("pay", "k", "better", 25_000))
@@ -57,7 +58,7 @@ func TestReleasesPayForVersionOnce(t *testing.T) {
 }
 
 func TestReleasesDontShareEqualValues(t *testing.T) {
-	l := sizedLog(t, config.RetentionLevel, 1<<20)
+	l := sizedLog(t, feature.RetentionLevel, 1<<20)
 	l.Apply(sizedPut("pay", "k", "same", 25_000))
 	first := releaseGrowth(l, makeRelease("v1", "", 0))
 	l.Apply(&config.Recover{TimeMicros: 1}, sizedPut("pay", "k", "same", 25_000))
@@ -67,7 +68,7 @@ func TestReleasesDontShareEqualValues(t *testing.T) {
 }
 
 func TestQuotaAdmitsSharingRelease(t *testing.T) {
-	l := sizedLog(t, config.RetentionLevel, 1<<20)
+	l := sizedLog(t, feature.RetentionLevel, 1<<20)
 	l.Apply(quota("pay", 80_000), sizedPut("pay", "k", "1", 30_000), makeRelease("v1", "", 0))
 	if err := l.Apply(makeRelease("v2", "", 0)).Err(); err != nil {
 		t.Errorf("MakeRelease of a shared version = %v, want nil", err)
@@ -79,7 +80,7 @@ func TestQuotaAdmitsSharingRelease(t *testing.T) {
 }
 
 func TestRaiseSharesExistingReleases(t *testing.T) {
-	l := sizedLog(t, config.RetentionLevel-1, 1<<20)
+	l := sizedLog(t, feature.RetentionLevel-1, 1<<20)
 	l.Apply(authored("user:a", sizedPut("pay", "base", "shared", 25_000)))
 	for i := range 5 {
 		l.Apply(put("env", fmt.Sprint(i)), makeRelease(fmt.Sprint("v", i), "", 0))
@@ -115,7 +116,7 @@ func TestRaiseSharesExistingReleases(t *testing.T) {
 
 // Disks are sized by the quota, so a snapshot must not exceed it.
 func TestSnapshotOfReferencesFitsTheirCharge(t *testing.T) {
-	l := sizedLog(t, config.RetentionLevel, 1<<20)
+	l := sizedLog(t, feature.RetentionLevel, 1<<20)
 	for i := range 100 {
 		l.Apply(put(fmt.Sprint(strings.Repeat("k", config.MaxKeyBytes-2), i), ""))
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 )
@@ -18,7 +19,7 @@ func deleteRelease(name string) *config.DeleteRelease {
 // releaseStore has a/k at revision 1, and its release v1 of a/.
 func releaseStore(t testing.TB, o config.StoreOptions) (*config.Store, *fakeReplicator) {
 	store, fake := newStore(t, o)
-	fake.Apply(&config.FirstLevel{Level: config.ReleaseLevel}, put("a/k", "1"), makeRelease("v1", "a/", 0))
+	fake.Apply(&config.FirstLevel{Level: feature.ReleaseLevel}, put("a/k", "1"), makeRelease("v1", "a/", 0))
 	return store, fake
 }
 

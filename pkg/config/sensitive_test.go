@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
@@ -16,7 +17,7 @@ func markSensitive(prefixes ...string) *config.SetAccess {
 
 func TestSensitivePrefixesNeedTheirLevel(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: config.SensitiveLevel - 1})
+	fake.Apply(&config.FirstLevel{Level: feature.SensitiveLevel - 1})
 	_, tried := store.TrySetAccess(t.Context(), *markSensitive("secrets/"))
 	_, set := store.SetAccess(t.Context(), *markSensitive("secrets/"))
 	if !errors.Is(tried, config.ErrFeatureLevel) || !errors.Is(set, config.ErrFeatureLevel) {
@@ -30,7 +31,7 @@ func TestSensitivePrefixesNeedTheirLevel(t *testing.T) {
 func TestSensitivePrefixesSurviveASnapshotAndChangeTheHash(t *testing.T) {
 	stateOf := func(prefixes ...string) *config.State {
 		l := newLog(t)
-		l.Apply(&config.FirstLevel{Level: config.SensitiveLevel}, markSensitive(prefixes...))
+		l.Apply(&config.FirstLevel{Level: feature.SensitiveLevel}, markSensitive(prefixes...))
 		return l.State
 	}
 	want, restored := []string{"secrets/", ""}, config.NewState()

@@ -228,15 +228,6 @@ func TestARetryAcrossTheLevelRaiseGetsItsAnswer(t *testing.T) {
 	if result, err := store.Put(writer(t, "user:a", nil), *request); err != nil || result.Revision != 1 {
 		t.Errorf("first sent before the raise: %+v, %v", result, err)
 	}
-	store, fake = newStore(t, config.StoreOptions{})
-	lagging := writer(t, "user:a", func(decisions int) {
-		if decisions == 1 {
-			fake.Apply(raise(3), authored("user:a", request))
-		}
-	})
-	if result, err := store.Put(lagging, *request); err != nil || result.Revision != 2 {
-		t.Errorf("retried at a member that lags behind the raise: %+v, %v", result, err)
-	}
 }
 
 func TestAnAuthorHasALimit(t *testing.T) {

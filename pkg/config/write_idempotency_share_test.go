@@ -69,19 +69,6 @@ func TestIdempotencyShareLeavesMemoryForOthers(t *testing.T) {
 	fillAll("after expiry")
 }
 
-func TestIdempotencySharesNeedLevel5(t *testing.T) {
-	store, fake := newStore(t, littleKeptRoom)
-	fake.Apply(&config.FirstLevel{Level: 4})
-	var err error
-	for i := 0; err == nil && i < 1000; i++ {
-		_, err = store.Put(t.Context(), keyedIn("alone", i))
-	}
-	if got := store.Current().KeptBytes; !errors.Is(err, config.ErrIdempotencyFull) ||
-		got < keptRoom || got > keptRoom+400 {
-		t.Errorf("got %v at %d bytes, want a refusal at %d", err, got, keptRoom)
-	}
-}
-
 // heldProposals delays every proposal until open is closed.
 type heldProposals struct {
 	config.Replicator

@@ -18,7 +18,7 @@ const (
 	sidecar    readerKind = "agent in a sidecar"
 	follow     readerKind = "Follow"
 	script     readerKind = "script"
-	oldAgent   readerKind = "agent of 0.3.0"
+	wrapper    readerKind = "script that runs the program"
 	export     readerKind = "export"
 )
 

@@ -3,8 +3,7 @@
 //
 // It runs the real reader table (internal/node/rollout/readertable), the rollout decision and choice of release
 // (internal/node/rollout), the agent's verdicts (internal/agent/verdict), and the decisions of the ConfigChannel
-// and ConfigExport controllers. It models client.Follow, scripts and agents of 0.3.0 as agents that save less
-// state and report less.
+// and ConfigExport controllers. It models client.Follow and scripts as agents that save less state and report less.
 //
 // # Promises
 //

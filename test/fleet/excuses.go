@@ -155,8 +155,8 @@ func (p *pod) recordLeaving() {
 	if p.app.strategy == statefulSet && p.poll.isAssignedCandidate() {
 		p.w.recordDeparture(p.name)
 	}
-	if p.app.kind == oldAgent && p.hasCandidate {
-		p.w.recordDeparture(p.app.name) // An agent of 0.3.0 can't report why it leaves.
+	if p.app.kind == wrapper && p.hasCandidate {
+		p.w.recordDeparture(p.app.name) // A script doesn't report why it leaves.
 	}
 }
 

@@ -138,11 +138,11 @@ func checkRates(t *testing.T, all outcomes) {
 // outcomes has the seeds that ended in each way.
 type outcomes map[fleet.Outcome][]uint64
 
-// percent returns the share of one end at the newest feature level.
+// percent returns the share of one end.
 func (all outcomes) percent(family fleet.Family, keys fleet.Keys, end fleet.End) float64 {
 	part, whole := 0, 0
 	for o, seeds := range all {
-		if o.Family != family || o.Keys != keys || o.OldLevel {
+		if o.Family != family || o.Keys != keys {
 			continue
 		}
 		whole += len(seeds)
@@ -156,12 +156,8 @@ func (all outcomes) percent(family fleet.Family, keys fleet.Keys, end fleet.End)
 func (all outcomes) String() string {
 	var lines []string
 	for o, seeds := range all {
-		family := string(o.Family)
-		if o.OldLevel {
-			family += ", old level"
-		}
-		lines = append(lines, fmt.Sprintf("%-22s %-17s %-9s %-36s %5d %v",
-			family, o.Keys, o.End, o.Cause, len(seeds), seeds[:min(len(seeds), 3)]))
+		lines = append(lines, fmt.Sprintf("%-18s %-17s %-9s %-36s %5d %v",
+			o.Family, o.Keys, o.End, o.Cause, len(seeds), seeds[:min(len(seeds), 3)]))
 	}
 	slices.Sort(lines)
 	return strings.Join(lines, "\n")

@@ -84,7 +84,7 @@ func (p *pod) verdict() client.Verdict {
 	switch p.app.kind {
 	case follow:
 		v.Facts.Kind = client.KindProgram
-	case script, oldAgent:
+	case script, wrapper:
 		v.Facts = client.ReaderFacts{}
 	default:
 	}
@@ -122,8 +122,8 @@ func (p *pod) receive(d client.Document) {
 	}
 }
 
-// endReader ends the reader together with its program. Only an agent reports the exit, and saves state for its
-// next run.
+// endReader ends the reader together with its program. Only a reader that runs the program reports the exit, and
+// saves state for its next run.
 func (p *pod) endReader(how symptom) {
 	// FailedETag is set if an earlier run failed on the stable document too. If a running rollout has the fix,
 	// check that the fix reaches the pod in time.
@@ -136,15 +136,15 @@ func (p *pod) endReader(how symptom) {
 	} else {
 		p.tracker.Exit(how.exitCode())
 	}
-	if p.app.kind != supervisor && p.app.kind != oldAgent {
+	if p.app.kind != supervisor && p.app.kind != wrapper {
 		return
 	}
 	if p.w.storeServes() {
 		p.report()
 	}
 	p.savedState = p.tracker.SavedState()
-	if p.app.kind == oldAgent {
-		// An agent of 0.3.0 doesn't remember a failure on the stable document.
+	if p.app.kind == wrapper {
+		// A script doesn't remember a failure on the stable document.
 		p.savedState.FailedETag = ""
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/internal/releasename"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -48,7 +49,7 @@ type agingPlan struct {
 func TestStoreLivesThreeYears(t *testing.T) {
 	tier.Long(t)
 	plan := agingPlan{
-		level: config.RetentionLevel, services: 200, days: 3 * 365, deploysPerDay: 20, sizeBytes: 64 << 20, restoreDays: 90,
+		level: feature.RetentionLevel, services: 200, days: 3 * 365, deploysPerDay: 20, sizeBytes: 64 << 20, restoreDays: 90,
 	}
 	for seed := range tier.Size[uint64](1, 10) {
 		s := ageStore(t, plan, seed)
@@ -59,7 +60,7 @@ func TestStoreLivesThreeYears(t *testing.T) {
 
 func TestStoreLivesTwoMonths(t *testing.T) {
 	plan := agingPlan{
-		level: config.RetentionLevel, services: 10, days: 60, deploysPerDay: 4, sizeBytes: 64 << 20 / 20, restoreDays: 20,
+		level: feature.RetentionLevel, services: 10, days: 60, deploysPerDay: 4, sizeBytes: 64 << 20 / 20, restoreDays: 20,
 	}
 	ageStore(t, plan, 0).expectHealthy()
 

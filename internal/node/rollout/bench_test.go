@@ -82,7 +82,7 @@ func BenchmarkLeaderSecond(b *testing.B) {
 			before := cpuTime(b)
 			for b.Loop() {
 				if now := receive(); name == "rollout" {
-					in := rollout.Input{Channel: channel, Level: config.FleetLevel, Readers: table.Channel("pay", "live"), Now: now}
+					in := rollout.Input{Channel: channel, Readers: table.Channel("pay", "live"), Now: now}
 					in.Effects = map[*readertable.Request]rollout.Effect{in.Readers.Requests()[0]: rollout.Changed}
 					decision = rollout.Decide(in, decision.Timers)
 					if decision.Next != nil {

@@ -161,13 +161,10 @@ func TestARolloutKeepsItsSteps(t *testing.T) {
 	f.channel.Rollout.Step = 1
 	policy := f.channel.Policy
 	policy.Steps = []config.Step{100}
-	if _, err := rollout.SetPolicy(f.channel, policy, nil, config.ChannelLevel); !errors.Is(err, rollout.ErrState) {
-		t.Errorf("at level 5, SetPolicy returned %v, want ErrState", err)
-	}
-	edited, err := rollout.SetPolicy(f.channel, policy, nil, config.FleetLevel)
+	edited, err := rollout.SetPolicy(f.channel, policy, nil)
 	if err != nil || len(edited.Steps()) != 3 ||
 		len(rollout.Start(edited, config.ReleaseRef{Name: "v3"}, false).Steps()) != 1 {
-		t.Errorf("at level 6, the edit gave %+v, %v", edited, err)
+		t.Errorf("the edit gave %+v, %v", edited, err)
 	}
 }
 
@@ -352,7 +349,7 @@ func TestARolloutWaitsForItsOnlyAffectedReaderToReturn(t *testing.T) {
 	other.Request.Layers = "app/other/"
 	f.deliver(other)
 	f.deliver(f.newReport("restarting", readertable.Leaving))
-	in := rollout.Input{Channel: f.channel, Level: f.level, Readers: f.table.Channel("pay", "live"), Now: f.now}
+	in := rollout.Input{Channel: f.channel, Readers: f.table.Channel("pay", "live"), Now: f.now}
 	in.Effects = map[*readertable.Request]rollout.Effect{
 		in.Readers.Rows[0].Request: rollout.Unchanged, in.Readers.Rows[1].Request: rollout.Changed,
 	}

@@ -10,7 +10,6 @@ import (
 
 // fleet is a rollout with its leader and the real table. test/fleet adds real readers and faults.
 type fleet struct {
-	level   uint64
 	now     time.Time
 	channel *config.Channel
 	request readertable.Request
@@ -29,7 +28,6 @@ func newFleet(steps ...config.Step) *fleet {
 	policy := config.DefaultChannelPolicy("app/")
 	policy.Steps, policy.Bake, policy.Timeout, policy.Silence = steps, 10*time.Second, 40*time.Second, 20*time.Second
 	f := &fleet{
-		level:   config.RetryLevel,
 		now:     time.Unix(1e9, 0),
 		effects: map[string]rollout.Effect{},
 		request: readertable.Request{Namespace: "pay", Channel: "live", Layers: "app/"},
@@ -75,7 +73,6 @@ func (f *fleet) effectOn(layers string) rollout.Effect {
 func (f *fleet) decide() rollout.Decision {
 	in := rollout.Input{
 		Channel: f.channel,
-		Level:   f.level,
 		Readers: f.table.Channel("pay", "live"),
 		Passes:  f.passes,
 		Now:     f.now,

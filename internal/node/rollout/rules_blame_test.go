@@ -59,17 +59,6 @@ var blameRules = []rule{
 		dead.quiet = true
 		s.finish()
 	}, everyStepPassed},
-	{"it counts if its member is of 0.3.0, which doesn't say what it has sent", func(s *scenario) {
-		dead := s.add("web", 3)[2]
-		s.untilBake(1)
-		dead.quiet = true
-		report, choice := s.ask(dead)
-		report.State = readertable.Accepted
-		report = choice.Annotate(report, true, 2)
-		report.Stable = 0
-		s.deliver(report)
-		s.finish()
-	}, "withdrawn: inconclusive: reader web-2 was silent for 1m15s after it got the candidate; see whether it or its machine died"},
 	{"a failure is inconclusive if the document's readers fail on the stable release too", func(s *scenario) {
 		first := s.add("web", 2)[0]
 		unhealthy := s.addOne("web")
@@ -205,10 +194,6 @@ var suspectRules = []rule{
 		s.equal("the readers with the candidate", len(s.candidateReaders()), 2+40-config.MaxSparedReaders)
 		s.finish()
 	}, "withdrawn: reader web-2 rejected the candidate (check), and works on the stable release; 32 readers failed, and the policy tolerates 0"},
-	{"below level 6, it counts at once", func(s *scenario) {
-		s.level = config.ChannelLevel
-		s.addSuspects(1)
-	}, "withdrawn: inconclusive: reader web-2 rejected the candidate (check), and wasn't seen on the stable release"},
 }
 
 func TestRulesOfExitsAndRestarts(t *testing.T) { checkRules(t, exitRules) }

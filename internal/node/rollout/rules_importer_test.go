@@ -48,9 +48,7 @@ var importerRules = []rule{
 		onCandidate(rejects, s.addImporters("kafka", 3)...)
 		s.finish()
 		s.expectReached("configset:shop/s0")
-		if s.level >= config.RetryLevel {
-			s.equal("the cause", s.channel.Attempt.Cause, config.CauseEvidence)
-		}
+		s.equal("the cause", s.channel.Attempt.Cause, config.CauseEvidence)
 	}, rejectedByS0},
 	{"the tolerance covers an importer's rejection", func(s *scenario) {
 		s.steps(100)

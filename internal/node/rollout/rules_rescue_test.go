@@ -113,15 +113,6 @@ var rescueRules = []rule{
 		s.addFailing("web", 2)
 		s.run(refill + time.Second)
 	}, "step 1: the bake to end"},
-	{"below level 6, a failing reader gets the candidate only as the reader of a step", func(s *scenario) {
-		s.level = config.ChannelLevel
-		s.addFailing("web", 2)
-		s.run(refill - time.Second)
-		s.expectCandidateReaders("nobody")
-		s.untilBake(1)
-		s.expectCandidateReaders("web-0")
-		s.finish()
-	}, everyStepPassed},
 }
 
 func TestRulesOfHalts(t *testing.T) { checkRules(t, haltRules) }
@@ -205,10 +196,4 @@ var haltRules = []rule{
 		s.check = s.passing
 		s.finish()
 	}, everyStepPassed},
-	{"below level 6, a renamed key is withdrawn", func(s *scenario) {
-		s.level = config.ChannelLevel
-		onCandidate(rejects, s.add("web", 2)...)
-		s.addFailing("web", 1)
-		s.finish()
-	}, "withdrawn: inconclusive: reader web-0 rejected the candidate (check), while readers of its document fail on the stable release too"},
 }

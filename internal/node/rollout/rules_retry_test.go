@@ -9,8 +9,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-func TestRulesOfCauses(t *testing.T)  { checkRulesAt(t, config.RetryLevel, causeRules) }
-func TestRulesOfRetries(t *testing.T) { checkRulesAt(t, config.RetryLevel, retryRules) }
+func TestRulesOfCauses(t *testing.T)  { checkRules(t, causeRules) }
+func TestRulesOfRetries(t *testing.T) { checkRules(t, retryRules) }
 
 const shopRejected = "withdrawn: reader shop-0 rejected the candidate (check)"
 
@@ -114,12 +114,6 @@ var causeRules = []rule{
 		s.finish()
 		s.expectReached("web-0 web-1 web-2 web-3 web-4")
 	}, "halted: the readers that need the stable release to leave; the rollout is halted"},
-	{"below level 7, a withdrawal has no cause, and allows no retry", func(s *scenario) {
-		s.level = config.FleetLevel
-		s.failTrial("")
-		s.equal("the attempt", s.channel.Attempt, config.Attempt{})
-		s.expectNoRetry()
-	}, shopRejected},
 	{"a person can end the retries", func(s *scenario) {
 		s.failTrial(config.CauseNeverWorked)
 		s.channel = rollout.EndRetries(s.channel)

@@ -3,13 +3,11 @@ package rollout_test
 import (
 	"testing"
 	"time"
-
-	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 func TestRulesOfSilence(t *testing.T) {
 	checkRules(t, silenceRules)
-	checkRulesAt(t, config.RetryLevel, awaitedRules)
+	checkRules(t, awaitedRules)
 }
 
 func TestRulesOfRestarts(t *testing.T) { checkRules(t, restartRules) }

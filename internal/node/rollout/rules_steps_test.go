@@ -150,17 +150,6 @@ var stepRules = []rule{
 		s.equal("the readers with the candidate", len(s.candidateReaders()), 64)
 		s.finish()
 	}, everyStepPassed + "; 2 documents beyond the 64 most common were not tried first"},
-	{"below level 6, step 1 tries one reader only, and says so", func(s *scenario) {
-		s.level = config.ChannelLevel
-		s.add("web", 2)
-		s.add("api", 2)
-		s.untilBake(1)
-		s.equal("the notes", s.progress.Notes, "[feature level 6 would try each document first, and rescue readers that fail on the stable release]")
-		s.untilStep(2)
-		s.expectReached("web-0")
-		s.equal("the record has nothing of level 6", s.channel.Fleet.Equal(&config.Fleet{}), true)
-		s.finish()
-	}, everyStepPassed},
 }
 
 func TestRulesOfTheBake(t *testing.T) { checkRules(t, bakeRules) }

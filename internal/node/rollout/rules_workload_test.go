@@ -8,9 +8,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-func TestRulesOfReplicas(t *testing.T)      { checkRulesAt(t, config.RetryLevel, replicaRules) }
-func TestRulesOfGroups(t *testing.T)        { checkRulesAt(t, config.RetryLevel, groupRules) }
-func TestRulesOfTheNextCommit(t *testing.T) { checkRulesAt(t, config.RetryLevel, nextCommitRules) }
+func TestRulesOfReplicas(t *testing.T)      { checkRules(t, replicaRules) }
+func TestRulesOfGroups(t *testing.T)        { checkRules(t, groupRules) }
+func TestRulesOfTheNextCommit(t *testing.T) { checkRules(t, nextCommitRules) }
 
 const untried = "completed: untried: no workload that it changes has replicas"
 
@@ -239,12 +239,5 @@ var nextCommitRules = []rule{
 		s.steps(config.StepOne)
 		s.add("web", 2)
 		s.run(refill + bake)
-	}, "step 1: the bake to end"},
-	{"below level 7, each bake of a revert is whole", func(s *scenario) {
-		s.level = config.FleetLevel
-		s.reverts = true
-		s.add("web", 2)
-		s.untilBake(1)
-		s.expectBakeLeft(bake)
 	}, "step 1: the bake to end"},
 }

@@ -35,17 +35,10 @@ type rule struct {
 	want string
 }
 
-// checkRules checks rules that hold from feature level 6 on.
 func checkRules(t *testing.T, rules []rule) {
-	checkRulesAt(t, config.FleetLevel, rules)
-	checkRulesAt(t, config.RetryLevel, rules)
-}
-
-func checkRulesAt(t *testing.T, level uint64, rules []rule) {
 	for _, r := range rules {
-		t.Run(fmt.Sprint("level ", level, "/", r.name), func(t *testing.T) {
+		t.Run(r.name, func(t *testing.T) {
 			s := newScenario(t)
-			s.level = level
 			r.run(s)
 			s.expect(r.want)
 		})

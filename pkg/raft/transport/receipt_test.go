@@ -19,8 +19,6 @@ import (
 // acknowledgements prove nothing.
 type sidecar struct {
 	net.Listener
-	// maxProtocol replaces the dialer's, to play a member of an earlier release.
-	maxProtocol uint16
 	// bytesPerSecond limits the rate, unless it is 0.
 	bytesPerSecond int
 	// hangsFirstFlow makes the first connection pass on nothing after its handshake.
@@ -39,7 +37,7 @@ func (s *sidecar) Accept() (net.Conn, error) {
 	c := &sidecarConn{Conn: conn, bytesPerSecond: s.bytesPerSecond, chunks: make(chan []byte, 1<<14)}
 	hangs := s.hangsFirstFlow
 	s.hangsFirstFlow = false
-	s.reading.Go(func() { c.receive(s.maxProtocol, hangs) })
+	s.reading.Go(func() { c.receive(hangs) })
 	return c, nil
 }
 
@@ -51,7 +49,7 @@ type sidecarConn struct {
 }
 
 // receive fills c.chunks until the connection ends.
-func (c *sidecarConn) receive(maxProtocol uint16, hangs bool) {
+func (c *sidecarConn) receive(hangs bool) {
 	defer close(c.chunks)
 	frame, err := wire.NewReader(c.Conn, wire.MaxHelloBytes).Next()
 	if err != nil {
@@ -61,10 +59,9 @@ func (c *sidecarConn) receive(maxProtocol uint16, hangs bool) {
 	if err != nil {
 		return
 	}
-	hello.MaxProtocol = maxProtocol
-	var edited bytes.Buffer
-	wire.NewWriter(&edited).WriteHello(&hello)
-	c.chunks <- edited.Bytes()
+	var first bytes.Buffer
+	wire.NewWriter(&first).WriteHello(&hello)
+	c.chunks <- first.Bytes()
 	for {
 		chunk := make([]byte, sidecarChunkBytes)
 		n, err := c.Conn.Read(chunk)
@@ -107,24 +104,20 @@ func startBehindSidecar(t *testing.T, s *sidecar, peerTimeout time.Duration) (a,
 }
 
 func TestHungFlowBehindProxyIsReplaced(t *testing.T) {
-	for name, protocol := range map[string]uint16{"with receipts": wire.ReceiptProtocol, "without receipts": 1} {
-		t.Run(name, func(t *testing.T) {
-			a, b := startBehindSidecar(t, &sidecar{maxProtocol: protocol, hangsFirstFlow: true}, 200*time.Millisecond)
-			// The proxy takes more than 64 KiB in each timeout.
-			data := make([]byte, 128<<10)
-			eventually(t, "an append arrives", func() bool {
-				a.Send([]raft.Message{appendTo(a, b, 1, data)})
-				time.Sleep(10 * time.Millisecond)
-				return len(b.inbox) > 0
-			})
-		})
-	}
+	a, b := startBehindSidecar(t, &sidecar{hangsFirstFlow: true}, 200*time.Millisecond)
+	// The proxy takes more than 64 KiB in each timeout.
+	data := make([]byte, 128<<10)
+	eventually(t, "an append arrives", func() bool {
+		a.Send([]raft.Message{appendTo(a, b, 1, data)})
+		time.Sleep(10 * time.Millisecond)
+		return len(b.inbox) > 0
+	})
 }
 
 func TestSlowFlowBehindProxyKeepsItsConnection(t *testing.T) {
 	tier.Long(t)
 	// The block needs four timeouts, and the second ping waits behind it for three.
-	a, b := startBehindSidecar(t, &sidecar{maxProtocol: wire.ReceiptProtocol, bytesPerSecond: 1 << 20}, time.Second)
+	a, b := startBehindSidecar(t, &sidecar{bytesPerSecond: 1 << 20}, time.Second)
 	a.Send([]raft.Message{appendTo(a, b, 1, make([]byte, 4<<20))})
 	const appends = 40
 	for i := range uint64(appends) {
@@ -141,21 +134,11 @@ func TestSlowFlowBehindProxyKeepsItsConnection(t *testing.T) {
 	}
 }
 
-// A member up to 0.9.0 closes a connection on which it gets a receipt.
-func TestReceiptsNeedTheirProtocolAndPurpose(t *testing.T) {
-	for _, c := range []struct {
-		protocol uint16
-		purpose  wire.Purpose
-		want     int
-	}{
-		{wire.ReceiptProtocol, wire.PurposeLog, 4},
-		{1, wire.PurposeLog, 0},
-		{wire.ReceiptProtocol, wire.PurposeControl, 0},
-	} {
+func TestOnlyTheLogGetsReceipts(t *testing.T) {
+	for purpose, want := range map[wire.Purpose]int{wire.PurposeLog: 4, wire.PurposeControl: 0} {
 		b := start(t, newDirectory(), 2, nil)
 		h := hello
-		h.MaxProtocol = c.protocol
-		h.Purpose = c.purpose
+		h.Purpose = purpose
 		conn, _ := sendHello(t, b, h)
 		writer := wire.NewWriter(conn)
 		// Each message is smaller than 64 KiB, so no read spans two receipts.
@@ -167,8 +150,8 @@ func TestReceiptsNeedTheirProtocolAndPurpose(t *testing.T) {
 			}
 			receipts += countReceiptsBeforePong(t, conn)
 		}
-		if receipts != c.want {
-			t.Errorf("protocol %d, purpose %v: %d receipts for 264 KiB, want %d", c.protocol, c.purpose, receipts, c.want)
+		if receipts != want {
+			t.Errorf("purpose %v: %d receipts for 264 KiB, want %d", purpose, receipts, want)
 		}
 	}
 }

@@ -179,7 +179,7 @@ func startStalledPeer(t *testing.T, d *directory, id raft.MemberID) *atomic.Int6
 				continue
 			}
 			if _, err := f.Hello(); err == nil {
-				_ = wire.NewWriter(conn).WriteWelcome(&wire.Welcome{Protocol: 1, ClusterID: "cluster", Member: id})
+				_ = wire.NewWriter(conn).WriteWelcome(&wire.Welcome{Protocol: 2, ClusterID: "cluster", Member: id})
 				accepted.Add(1)
 			}
 		}

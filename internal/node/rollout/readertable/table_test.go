@@ -41,27 +41,22 @@ func TestParseReport(t *testing.T) {
 	}
 }
 
-func TestTheFactsOfLevel7(t *testing.T) {
+func TestParseFactsOfExports(t *testing.T) {
 	for _, c := range []struct {
 		state readertable.State
 		sent  client.ReaderFacts
 		want  readertable.Facts
-		// atLevel6 is what a member of 0.4.0 gets.
-		atLevel6 string
 	}{
 		{readertable.Rejected, client.ReaderFacts{Cause: client.CauseNeverWorked, Group: "g"},
-			readertable.Facts{Cause: "never-worked", Group: "g"}, "kind=export"},
-		{readertable.Leaving, client.ReaderFacts{NoReplicas: true}, readertable.Facts{NoReplicas: true}, "kind=export"},
-		{readertable.Leaving, client.ReaderFacts{Deleted: true}, readertable.Facts{Deleted: true}, "kind=export"},
+			readertable.Facts{Cause: "never-worked", Group: "g"}},
+		{readertable.Leaving, client.ReaderFacts{NoReplicas: true}, readertable.Facts{NoReplicas: true}},
+		{readertable.Leaving, client.ReaderFacts{Deleted: true}, readertable.Facts{Deleted: true}},
 		{readertable.Applying, client.ReaderFacts{Waiting: client.WaitPods, Update: client.UpdateBlocked},
-			readertable.Facts{Waiting: "pods", Update: "blocked"}, "kind=export; waiting=progress"},
+			readertable.Facts{Waiting: "pods", Update: "blocked"}},
 	} {
 		c.sent.Kind, c.want.Kind = client.KindExport, "export"
-		if got, err := readertable.ParseFacts(c.sent.AtLevel(7).String(), c.state); err != nil || got != c.want {
+		if got, err := readertable.ParseFacts(c.sent.String(), c.state); err != nil || got != c.want {
 			t.Errorf("%s gave %+v, %v", c.sent, got, err)
-		}
-		if got := c.sent.AtLevel(6).String(); got != c.atLevel6 {
-			t.Errorf("at level 6, %s became %s", c.sent, got)
 		}
 	}
 }

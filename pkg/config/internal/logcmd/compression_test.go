@@ -8,6 +8,7 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 )
@@ -27,7 +28,7 @@ func TestABadCompressedCommandChangesNothing(t *testing.T) {
 		"inside a reason":  reasoned,
 	} {
 		l := newLog(t)
-		l.Apply(&config.FirstLevel{Level: config.CompressionLevel})
+		l.Apply(&config.FirstLevel{Level: feature.CompressionLevel})
 		got := l.State.Apply(2, config.Stamp{}, config.Origin{}, bad)
 		if got.Outcome != config.OutcomeMalformed || got.Revision != 0 || config.PlainBytes(bad) > config.MaxCommandBytes {
 			t.Errorf("%s: %+v, with PlainBytes %d", name, got, config.PlainBytes(bad))

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/machine"
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
@@ -32,7 +33,7 @@ func TestTheScrubCoversDocumentsAndAuthors(t *testing.T) {
 // machineWithAccess is statetest.WithAccess for a bare machine.
 func machineWithAccess(t *testing.T) *statetest.MachineLog {
 	l := statetest.NewMachineLog(t)
-	l.Apply(&config.FirstLevel{Level: config.AccessLevel})
+	l.Apply(&config.FirstLevel{Level: feature.AccessLevel})
 	l.Apply(statetest.AccessCommands()...)
 	return l
 }
@@ -40,7 +41,7 @@ func machineWithAccess(t *testing.T) *statetest.MachineLog {
 func TestScrubCoversChannels(t *testing.T) {
 	hashAfter := func(damage func(*config.Channel)) config.Hash {
 		l := statetest.NewMachineLog(t)
-		l.Apply(&config.FirstLevel{Level: config.ChannelLevel}, put("a/k", "1"),
+		l.Apply(&config.FirstLevel{Level: feature.ChannelLevel}, put("a/k", "1"),
 			makeRelease("v1", "a/", 0), put("a/k", "2"), makeRelease("v2", "a/", 0))
 		releases := l.Machine.Namespace("pay").AllReleases()
 		l.Apply(&config.SetChannel{Namespace: "pay", Name: "live", Channel: &config.Channel{

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/machine"
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
@@ -17,7 +18,7 @@ import (
 // 2 ms, an archive with a transaction, a chain of versions and authors.
 func archiveCommands() []statetest.Command {
 	return []statetest.Command{
-		&config.FirstLevel{Level: config.RetentionLevel},
+		&config.FirstLevel{Level: feature.RetentionLevel},
 		authored("user:a", put("a", "1")),
 		authored("user:b", &config.Txn{Namespace: "pay", Then: []config.Operation{putOp("a", "2"), putOp("b", "1")}}),
 		makeRelease("v1", "", 0),
@@ -129,7 +130,7 @@ func TestScrubCoversArchiveAndSharedVersions(t *testing.T) {
 // If the scrub hashed each reference's value, a round would take 20 slices here, and reach the live key less often.
 func TestScrubHashesSharedVersionOnce(t *testing.T) {
 	l := statetest.NewMachineLog(t)
-	l.Apply(&config.FirstLevel{Level: config.RetentionLevel}, put("k", strings.Repeat("v", 1<<20)))
+	l.Apply(&config.FirstLevel{Level: feature.RetentionLevel}, put("k", strings.Repeat("v", 1<<20)))
 	for i := range 20 {
 		l.Apply(makeRelease("v"+strings.Repeat("x", i), "", 0))
 	}

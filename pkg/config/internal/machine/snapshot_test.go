@@ -11,6 +11,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 )
@@ -50,7 +51,7 @@ func checkRejectsCorruption(t *testing.T, data []byte) {
 // withRelease returns a state with one key, and the release v1 of it.
 func withRelease(t *testing.T) *log {
 	l := newLog(t)
-	l.Apply(&config.FirstLevel{Level: config.ReleaseLevel}, put("a/k", "1"), makeRelease("v1", "a/", 0))
+	l.Apply(&config.FirstLevel{Level: feature.ReleaseLevel}, put("a/k", "1"), makeRelease("v1", "a/", 0))
 	return l
 }
 

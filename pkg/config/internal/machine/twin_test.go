@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
 	"github.com/conclave-dev/conclave/pkg/config/internal/machine"
@@ -51,7 +52,7 @@ func (d *commandGenerator) precondition() config.Precondition {
 // command draws what may take effect after a view.
 func (d *commandGenerator) command(v *machine.Frozen) statetest.Command {
 	namespace, key, is, idempotency := d.namespace(), d.key(), d.precondition(), d.idempotency()
-	if d.level >= config.RetentionLevel && d.IntN(8) == 0 {
+	if d.level >= feature.RetentionLevel && d.IntN(8) == 0 {
 		return d.retentionCommand(v, namespace)
 	}
 	switch n := d.IntN(2400); {
@@ -156,8 +157,8 @@ func (d *commandGenerator) origin() config.Origin {
 func TestARestoredMemberGoesOnLikeTheOthers(t *testing.T) {
 	tier.Long(t)
 	runTwins(t, 1)
-	runTwins(t, config.RetentionLevel)
-	if seen := runTwins(t, config.AccessLevel); seen[config.OutcomeAccessRace] < steps/3000 {
+	runTwins(t, feature.RetentionLevel)
+	if seen := runTwins(t, feature.AccessLevel); seen[config.OutcomeAccessRace] < steps/3000 {
 		t.Errorf("outcomes %v: the test should see some access races", seen)
 	}
 }
@@ -186,7 +187,7 @@ func runTwins(t *testing.T, level uint64) map[config.Outcome]int {
 			if d.IntN(3) != 0 {
 				command = validated(command, one.View, d.IntN(20) == 0)
 			}
-			if level >= config.AccessLevel {
+			if level >= feature.AccessLevel {
 				command = d.permitted(t, command, one.View)
 			}
 		}

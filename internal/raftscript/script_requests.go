@@ -107,7 +107,7 @@ func (c *Cluster) transfer(n *node, args []string) error {
 
 // snapshot takes a snapshot of the node args[0] and compacts its log. The optional args[1] is the number of applied
 // entries to keep. The snapshot waits for the disk, as a replica's does. With the option wait=log, it doesn't wait for
-// the term, as in releases up to 0.11.0.
+// the term. Data directories of releases up to 0.11.0 may hold such a snapshot.
 func (c *Cluster) snapshot(step *Step, args []string) error {
 	n, err := c.node(argOr(args, 0, ""))
 	if err != nil {

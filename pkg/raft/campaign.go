@@ -32,8 +32,8 @@ type campaignBackoff struct {
 // candidate does, because their campaigns would interrupt the election too.
 //
 // No member waits for an election that is already abandoned: a pre-vote for a still later term came first. A
-// candidate of 0.6.0 with a slow disk abandons each of its elections like that. Waits for them would never end, and
-// would keep a quorum with fast disks from electing a leader.
+// candidate whose sync takes longer than its own wait abandons each of its elections like that. Waits for them would
+// never end, and would keep a quorum with fast disks from electing a leader.
 func (r *Raft) enterTerm(term Term) {
 	b := &r.campaignBackoff
 	if b.allowedTimeouts == 0 || r.hasCommittedInTerm() {

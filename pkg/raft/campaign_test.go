@@ -153,8 +153,8 @@ func TestCampaignBackoffYieldsToAPreCandidate(t *testing.T) {
 	})
 }
 
-// A candidate of 0.6.0 has no backoff. If its sync takes two election timeouts, each of its vote requests arrives
-// after its pre-vote for the next term.
+// If a candidate's sync takes longer than its wait, each of its vote requests arrives after its pre-vote for the
+// next term.
 func TestCampaignBackoffSkipsAbandonedElections(t *testing.T) {
 	r := afterUnansweredElections(t)
 	for range 3 {

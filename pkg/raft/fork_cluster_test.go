@@ -92,7 +92,7 @@ func (c *forkCluster) elect(id raft.MemberID) {
 	for range 100 {
 		c.core(id).Tick()
 		c.settle()
-		if _, leads := c.core(id).Leads(); leads {
+		if c.core(id).Status().Role == raft.Leader {
 			return
 		}
 	}

@@ -242,7 +242,7 @@ func TestDeposedLeaderFindsNoFork(t *testing.T) {
 	// Member 1 still leads term 1, and hears of entries that it lacks, but not from the new leader.
 	c.drops = func(m raft.Message) bool { return m.From == 2 && m.To == 1 }
 	c.run(100)
-	if _, leads := c.core(1).Leads(); leads {
+	if c.core(1).Status().Role == raft.Leader {
 		t.Error("Leads() = true on the deposed leader, want false")
 	}
 	c.drops = nil

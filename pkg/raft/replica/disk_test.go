@@ -70,8 +70,8 @@ func TestLowSpaceRefusesWhatAddsBytesAndNothingElse(t *testing.T) {
 			if _, _, err := r.Propose(t.Context(), []byte("more")); !errors.Is(err, replica.ErrDiskFull) {
 				t.Errorf("Propose: %v, want %v", err, replica.ErrDiskFull)
 			}
-			if _, _, err := r.ProposeFreeing(t.Context(), []byte("less")); err != nil {
-				t.Errorf("ProposeFreeing: %v", err)
+			if _, _, err := proposeFreeing(t.Context(), r, "less"); err != nil {
+				t.Errorf("proposeFreeing: %v", err)
 			}
 			if _, err := r.ReadBarrier(t.Context()); err != nil {
 				t.Errorf("ReadBarrier: %v", err)
@@ -96,8 +96,8 @@ func TestAFullDiskIsReadFromAndNotWrittenTo(t *testing.T) {
 		}
 		gauges[0].set(raft.SpaceFull)
 		time.Sleep(soon)
-		if _, _, err := r.ProposeFreeing(t.Context(), []byte("x")); !errors.Is(err, replica.ErrDiskFull) {
-			t.Errorf("ProposeFreeing: %v, want %v", err, replica.ErrDiskFull)
+		if _, _, err := proposeFreeing(t.Context(), r, "x"); !errors.Is(err, replica.ErrDiskFull) {
+			t.Errorf("proposeFreeing: %v, want %v", err, replica.ErrDiskFull)
 		}
 		if _, err := r.ReadBarrier(t.Context()); err != nil {
 			t.Errorf("ReadBarrier: %v", err)
@@ -179,9 +179,9 @@ func TestFullFollowerRefusesAtOnce(t *testing.T) {
 			gauges[follower].set(step.space)
 			time.Sleep(soon)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			_, _, err := c.replicas[follower].ProposeFreeing(ctx, []byte("x"))
+			_, _, err := proposeFreeing(ctx, c.replicas[follower], "x")
 			if !errors.Is(err, step.want) || ctx.Err() != nil {
-				t.Errorf("%v space: ProposeFreeing = %v, want %v before its deadline", step.space, err, step.want)
+				t.Errorf("%v space: proposeFreeing = %v, want %v before its deadline", step.space, err, step.want)
 			}
 			cancel()
 		}
@@ -252,4 +252,9 @@ func TestStalledDiskTransfersLeadership(t *testing.T) {
 		}
 		c.close()
 	})
+}
+
+// proposeFreeing proposes a command that adds no bytes to the state.
+func proposeFreeing(ctx context.Context, r *replica.Replica, command string) (any, raft.Index, error) {
+	return r.ProposeWith(ctx, replica.Proposed{Data: []byte(command), FreesSpace: true})
 }

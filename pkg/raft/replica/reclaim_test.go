@@ -83,7 +83,7 @@ func TestAUselessSnapshotIsRepeatedOnlyAfterAChange(t *testing.T) {
 			disk.fails.Store(false)
 			disk.frees.Store(true)
 			if tc.deletes {
-				_, _, err := r.ProposeFreeing(t.Context(), []byte("less"))
+				_, _, err := proposeFreeing(t.Context(), r, "less")
 				must(t, err)
 			} else {
 				disk.headroom.Add(32 << 20)

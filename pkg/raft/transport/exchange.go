@@ -34,7 +34,7 @@ func (c *exchangeConn) close() {
 // Exchange sends a request to a member's Options.Exchange and returns the reply. Each may
 // have wire.MaxExchangeBytes. Calls to one member run one at a time, on one connection.
 //
-// It returns ErrNotServed if the member doesn't accept exchanges, for example because it runs release 0.2.0.
+// It returns ErrNotServed if the member doesn't accept exchanges.
 // After any other error, the member may have received the request. Exchange never resends it.
 func (t *Transport) Exchange(ctx context.Context, to raft.MemberID, request []byte) ([]byte, error) {
 	p := t.peer(to)

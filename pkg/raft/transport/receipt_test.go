@@ -55,12 +55,12 @@ func (c *sidecarConn) receive(hangs bool) {
 	if err != nil {
 		return
 	}
-	hello, err := frame.Hello()
+	hello, _, err := frame.HelloGossip()
 	if err != nil {
 		return
 	}
 	var first bytes.Buffer
-	wire.NewWriter(&first).WriteHello(&hello)
+	wire.NewWriter(&first).WriteHelloGossip(&hello, wire.Gossip{})
 	c.chunks <- first.Bytes()
 	for {
 		chunk := make([]byte, sidecarChunkBytes)

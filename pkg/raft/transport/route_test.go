@@ -53,11 +53,11 @@ func TestALocationThatAnotherNodeTookOverIsTriedOnce(t *testing.T) {
 	eventually(t, "one refusal", func() bool { return other.Stats().Refused == 1 })
 }
 
-func TestAProbeIdentifiesTheMemberEvenIfItRefuses(t *testing.T) {
+func TestProbeIdentifiesTheMember(t *testing.T) {
 	d := newDirectory()
 	a := start(t, d, 1, func(o *transport.Options) { o.Gossip = func() wire.Gossip { return wire.Gossip{Process: 7} } })
-	start(t, d, 2, func(o *transport.Options) { o.Admit = func(wire.Hello) bool { return false } })
-	for id, want := range map[raft.MemberID]uint64{1: 7, 2: 0} {
+	start(t, d, 2, func(o *transport.Options) { o.Gossip = func() wire.Gossip { return wire.Gossip{Process: 8} } })
+	for id, want := range map[raft.MemberID]uint64{1: 7, 2: 8} {
 		m, _ := d.resolve(id)
 		if answer, err := a.Probe(t.Context(), m); err != nil || answer.Process != want {
 			t.Errorf("%v answers %v, %v", id, answer, err)

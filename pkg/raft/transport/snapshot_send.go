@@ -120,7 +120,7 @@ func (t *Transport) streamChunks(s *session, r io.Reader, result chan error) (wr
 			return written, fmt.Errorf("%w: %w", errUnreadable, readErr)
 		}
 		if n > 0 {
-			if err := t.snapshotRate.wait(t.ctx, n); err != nil {
+			if err := t.snapshotRate.WaitN(t.ctx, n); err != nil {
 				return written, err
 			}
 			if err := s.send(func(w *wire.Writer) error { return w.WriteSnapshotChunk(written, buffer[:n]) }); err != nil {

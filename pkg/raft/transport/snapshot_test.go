@@ -121,6 +121,33 @@ func TestSnapshotIsStoredThenAnnouncedThenReported(t *testing.T) {
 	}
 }
 
+// The first chunk goes at once, and each further one takes four seconds. Close ends that wait.
+func TestSnapshotWaitsForItsRate(t *testing.T) {
+	const chunkBytes = 256 << 10
+	firstChunk := make(chan error, 1)
+	d := newDirectory()
+	a := start(t, d, 1, func(o *transport.Options) { o.SnapshotBytesPerSecond = chunkBytes / 4 })
+	b := start(t, d, 2, func(o *transport.Options) {
+		o.ReceiveSnapshot = func(_ context.Context, _ raft.SnapshotMeta, r io.Reader) error {
+			_, err := io.CopyN(io.Discard, r, chunkBytes)
+			firstChunk <- err
+			_, err = io.Copy(io.Discard, r)
+			return err
+		}
+	})
+	s := startTransfer(a, b, bytes.NewReader(content(64*chunkBytes)))
+	if err := await(t, firstChunk); err != nil {
+		t.Fatal(err)
+	}
+	if tokens := a.SnapshotTokens(); tokens >= chunkBytes {
+		t.Errorf("the limiter has %v tokens after a chunk, want fewer than a chunk", tokens)
+	}
+	a.Close()
+	if err := await(t, s.done); err == nil {
+		t.Error("a snapshot that takes minutes at this rate was sent whole")
+	}
+}
+
 func TestDamagedChunkIsNoticed(t *testing.T) {
 	d := newDirectory()
 	w := newSnapshotSink()

@@ -178,8 +178,9 @@ func startStalledPeer(t *testing.T, d *directory, id raft.MemberID) *atomic.Int6
 			if err != nil {
 				continue
 			}
-			if _, err := f.Hello(); err == nil {
-				_ = wire.NewWriter(conn).WriteWelcome(&wire.Welcome{Protocol: 2, ClusterID: "cluster", Member: id})
+			if _, _, err := f.HelloGossip(); err == nil {
+				welcome := wire.Welcome{Protocol: 2, ClusterID: "cluster", Member: id}
+				_ = wire.NewWriter(conn).WriteWelcomeGossip(&welcome, wire.Gossip{})
 				accepted.Add(1)
 			}
 		}

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"golang.org/x/time/rate"
+
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
@@ -28,7 +30,7 @@ type Transport struct {
 	listener     net.Listener
 	ctx          context.Context
 	cancel       context.CancelCauseFunc
-	snapshotRate *rateLimiter
+	snapshotRate *rate.Limiter
 	budget       budget
 	// sendSlots and receiveSlot are semaphores, with a token for each snapshot in flight.
 	sendSlots   chan struct{}
@@ -41,7 +43,7 @@ type Transport struct {
 	failedHandshakes atomic.Uint64
 	closedAtLimit    atomic.Uint64
 	undelivered      atomic.Uint64
-	refusalLog       logLimiter
+	refusalLog       *logLimiter
 
 	// mu guards closed, peers and announcing.
 	mu     sync.Mutex
@@ -69,7 +71,8 @@ func Listen(ctx context.Context, o Options) (*Transport, error) {
 	t := &Transport{
 		options:      o,
 		listener:     listener,
-		snapshotRate: newRateLimiter(o.SnapshotBytesPerSecond),
+		snapshotRate: rate.NewLimiter(rate.Limit(o.SnapshotBytesPerSecond), chunkBytes),
+		refusalLog:   newLogLimiter(),
 		budget:       budget{bytes: o.SendBytes},
 		sendSlots:    make(chan struct{}, maxSnapshotsSending),
 		receiveSlot:  make(chan struct{}, 1),
@@ -80,9 +83,6 @@ func Listen(ctx context.Context, o Options) (*Transport, error) {
 	t.start(t.acceptLoop)
 	return t, nil
 }
-
-// Address returns the address that the transport listens at.
-func (t *Transport) Address() net.Addr { return t.listener.Addr() }
 
 // Close closes all connections, drops queued messages, and waits for the transport's goroutines.
 func (t *Transport) Close() {

@@ -28,7 +28,7 @@ type Bootstrap struct {
 	// MemoryBytes and VolumeBytes are the node's limits, or 0 if unknown.
 	MemoryBytes uint64
 	VolumeBytes uint64
-	// The remaining fields describe a running node. Older programs send none.
+	// The remaining fields describe a running node.
 	Version         string
 	AppliedIndex    uint64
 	MemoryUsedBytes uint64

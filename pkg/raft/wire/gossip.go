@@ -1,7 +1,7 @@
 package wire
 
 // Gossip carries the sender's status and the peer addresses that it knows. It follows the last field of a Hello
-// or a Welcome. Older programs ignore it and send none. Fields are only ever added, and only at the end.
+// or a Welcome. Fields are only ever added, and only at the end.
 type Gossip struct {
 	// Process is a random, non-zero ID. It distinguishes two processes that run on copies of one data directory.
 	Process uint64

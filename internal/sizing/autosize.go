@@ -5,7 +5,7 @@ package sizing
 
 // autoSizeOffset marks a size that the cluster chose from its members' limits: such a size is this many bytes
 // short of a whole MiB. Feature level 1 has no field for who chose a size, so the size itself records it. That
-// survives snapshots, older members and clients that write back what they read. Existing stores hold such sizes,
+// survives snapshots and clients that write back what they read. Existing stores hold such sizes,
 // so the number must never change.
 const autoSizeOffset = 331
 

@@ -8,20 +8,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 )
 
-func accessStore(t testing.TB, o config.StoreOptions) (*config.Store, *fakeReplicator) {
-	store, fake := newStore(t, o)
-	fake.Apply(&config.FirstLevel{Level: feature.AccessLevel})
-	return store, fake
-}
-
 func TestSetAccessAndItsDryRunAgree(t *testing.T) {
-	store, _ := accessStore(t, config.StoreOptions{})
+	store, _ := newStore(t, config.StoreOptions{})
 	late := statetest.FullDocument()
 	late.Tokens[0].Expires = time.Date(9999, 12, 31, 23, 0, 0, 0, time.FixedZone("", -7200))
 	for i, c := range []struct {
@@ -37,12 +30,12 @@ func TestSetAccessAndItsDryRunAgree(t *testing.T) {
 		{config.SetAccess{Namespace: "pay", If: config.IfRevision(2)}, config.ErrConflict},
 		{config.SetAccess{Namespace: "pay", If: config.IfRevision(1)}, nil},
 	} {
-		before, changed := store.Current(), store.AccessChanged()
+		before := store.Current()
 		if _, err := store.TrySetAccess(t.Context(), c.change); !errors.Is(err, c.want) || store.Current() != before {
 			t.Errorf("dry run %d: %v, want %v and no change", i, err, c.want)
 		}
-		if _, err := store.SetAccess(t.Context(), c.change); !errors.Is(err, c.want) || signalled(changed) != (err == nil) {
-			t.Errorf("change %d: %v, want %v; signalled: %t", i, err, c.want, signalled(changed))
+		if _, err := store.SetAccess(t.Context(), c.change); !errors.Is(err, c.want) {
+			t.Errorf("change %d: %v, want %v", i, err, c.want)
 		}
 	}
 	if v := store.Current(); v.Revision != 2 || v.AccessRevision != 2 ||
@@ -51,24 +44,14 @@ func TestSetAccessAndItsDryRunAgree(t *testing.T) {
 	}
 }
 
-func signalled(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
-
 func TestDocumentsAndAuthorsOutliveHistory(t *testing.T) {
 	l := statetest.WithAccess(t)
 	l.Apply(&config.Recover{TimeMicros: 1})
 	store, fake := newStore(t, config.StoreOptions{})
-	changed := store.AccessChanged()
 	statetest.RestoreInto(t, fake.State, l.State)
 	v := store.Current()
-	if !signalled(changed) || v.HistoryBytes != 0 || v.Get("pay", "k").Author != "user:c" || v.AuthorBytes != 192+6 {
-		t.Errorf("signalled: %t; %+v, %+v", signalled(changed), v, v.Get("pay", "k"))
+	if v.HistoryBytes != 0 || v.Get("pay", "k").Author != "user:c" || v.AuthorBytes != 192+6 {
+		t.Errorf("after the restore: %+v, %+v", v, v.Get("pay", "k"))
 	}
 	fake.State.Discard()
 	for _, v := range []*config.View{v, store.Current()} {
@@ -80,8 +63,9 @@ func TestDocumentsAndAuthorsOutliveHistory(t *testing.T) {
 }
 
 func TestAccessChangesWorkWhenEverythingIsFull(t *testing.T) {
-	for fits, d := range map[int]*access.Document{config.MaxAccessDocuments: {}, 5: statetest.DensestDocument()} {
-		store, fake := accessStore(t, config.StoreOptions{Memory: config.MemoryOptions{MaxStateBytes: 1}})
+	smallest := &access.Document{Mode: access.Report} // An empty document would give way.
+	for fits, d := range map[int]*access.Document{config.MaxAccessDocuments: smallest, 5: statetest.DensestDocument()} {
+		store, fake := newStore(t, config.StoreOptions{Memory: config.MemoryOptions{MaxStateBytes: 1}})
 		fake.Apply(put("a", strings.Repeat("v", 1<<20)), &config.PutSettings{Settings: config.Settings{QuotaBytes: 1 << 20}})
 		fake.full = true
 		for i := range fits {

@@ -24,8 +24,8 @@ func TestAnAttemptNeedsLevel7AndSurvivesASnapshot(t *testing.T) {
 	for name, edit := range edits {
 		t.Run(name, func(t *testing.T) {
 			for level, want := range map[uint64]error{feature.FleetLevel: config.ErrFeatureLevel, feature.RetryLevel: nil} {
-				store, fake := newStore(t, config.StoreOptions{})
-				fake.Apply(&config.FirstLevel{Level: level}, put("a/k", "1"), makeRelease("v1", "a/", 0),
+				store, fake := newStoreAt(t, level, config.StoreOptions{})
+				fake.Apply(put("a/k", "1"), makeRelease("v1", "a/", 0),
 					put("a/k", "2"), makeRelease("v2", "a/", 0))
 				fake.Apply(rollingChannel(store.Current()))
 				change := changeChannel(store, edit)
@@ -33,7 +33,7 @@ func TestAnAttemptNeedsLevel7AndSurvivesASnapshot(t *testing.T) {
 				if want != nil {
 					disguised := encode(t, &change)
 					disguised[1] = 2
-					fake.State.Apply(7, config.Stamp{}, config.Origin{}, disguised)
+					fake.State.Apply(fake.Index+1, config.Stamp{}, config.Origin{}, disguised)
 					if store.Current().Channel("pay", "live").Revision != change.IfRevision {
 						t.Error("a command of level 6 set a field of level 7")
 					}

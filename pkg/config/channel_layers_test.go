@@ -17,8 +17,8 @@ func layeredRelease(layers ...string) config.MakeRelease {
 }
 
 func layersStore(t *testing.T, level uint64) (*config.Store, *fakeReplicator) {
-	store, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: level}, put("base/k", "1"), put("prod/k", "2"), put("staging/k", "3"))
+	store, fake := newStoreAt(t, level, config.StoreOptions{})
+	fake.Apply(put("base/k", "1"), put("prod/k", "2"), put("staging/k", "3"))
 	return store, fake
 }
 

@@ -6,21 +6,25 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 )
 
 // A log of level 6 may hold a refused 33rd channel or 101st release, so that level keeps its limits.
 func TestTheLimitsOfANamespaceFollowTheLevel(t *testing.T) {
-	for level, limit := range map[uint64]struct{ channels, releases int }{6: {32, 100}, 7: {256, 1500}} {
-		store, fake := newStore(t, config.StoreOptions{})
-		fake.Apply(&config.FirstLevel{Level: level}, put("a/k", "1"))
+	for level, limit := range map[uint64]struct{ channels, releases int }{
+		6: {32, 100}, 7: {256, 1500}, feature.MinLevel: {config.MaxChannels, config.MaxReleases},
+	} {
+		store, fake := newStoreAt(t, level, config.StoreOptions{})
+		fake.Apply(put("a/k", "1"))
 		fill := func(limit int, add func(name string) (config.Result, error)) {
 			for i := range limit {
 				fails(t, nil)(add(fmt.Sprint("n", i)))
 			}
 			_, err := add("more")
-			if !errors.Is(err, config.ErrTooMany) || !strings.Contains(err.Error(), fmt.Sprint("limit of ", limit)) {
+			namesLimit := strings.Contains(fmt.Sprint(err), fmt.Sprint("limit of ", limit))
+			if !errors.Is(err, config.ErrTooMany) || (level >= feature.MinLevel && !namesLimit) {
 				t.Errorf("at level %d, one more than %d gave %v", level, limit, err)
 			}
 		}

@@ -21,8 +21,12 @@ import (
 
 // channelStore has the releases v1 and v2 of a/.
 func channelStore(t testing.TB) (*config.Store, *fakeReplicator) {
-	store, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: feature.ChannelLevel}, put("a/k", "1"),
+	return channelStoreAt(t, config.FeatureLevel)
+}
+
+func channelStoreAt(t testing.TB, level uint64) (*config.Store, *fakeReplicator) {
+	store, fake := newStoreAt(t, feature.FirstLevel, config.StoreOptions{})
+	fake.Apply(&config.FirstLevel{Level: level}, put("a/k", "1"),
 		makeRelease("v1", "a/", 0), put("a/k", "2"), makeRelease("v2", "a/", 0))
 	return store, fake
 }
@@ -43,14 +47,14 @@ func changeChannel(store *config.Store, change func(*config.Channel)) config.Set
 }
 
 func TestChannelsNeedLevel5(t *testing.T) {
-	store, _ := releaseStore(t, config.StoreOptions{})
+	store, _ := newStoreAt(t, feature.ChannelLevel-1, config.StoreOptions{})
 	fails(t, config.ErrFeatureLevel)(store.SetChannel(t.Context(), config.SetChannel{
 		Namespace: "pay", Name: "live", Channel: &config.Channel{Policy: config.DefaultChannelPolicy("")},
 	}))
 }
 
 func TestTheFleetNeedsLevel6AndSurvivesASnapshot(t *testing.T) {
-	store, fake := channelStore(t)
+	store, fake := channelStoreAt(t, feature.ChannelLevel)
 	fake.Apply(rollingChannel(store.Current()))
 	change := changeChannel(store, func(c *config.Channel) {
 		c.Held, c.StableThrough = "why", 3
@@ -71,13 +75,11 @@ func TestTheFleetNeedsLevel6AndSurvivesASnapshot(t *testing.T) {
 	fails(t, config.ErrFeatureLevel)(store.SetChannel(t.Context(), change))
 	disguised := encode(t, &change)
 	disguised[1] = 1
-	if fake.State.Apply(7, config.Stamp{}, config.Origin{}, disguised); store.Current().Channel("pay", "live").Held != "" {
+	if fake.State.Apply(fake.Index+1, config.Stamp{}, config.Origin{}, disguised).Outcome == config.OutcomeApplied {
 		t.Error("a command of level 5 set a field of level 6")
 	}
 
-	store, fake = newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: feature.FleetLevel}, put("a/k", "1"),
-		makeRelease("v1", "a/", 0), put("a/k", "2"), makeRelease("v2", "a/", 0))
+	store, fake = channelStoreAt(t, feature.FleetLevel)
 	fake.Apply(rollingChannel(store.Current()))
 	fails(t, nil)(store.SetChannel(t.Context(), change))
 	restored := config.NewState()
@@ -230,7 +232,7 @@ func (m *channelModel) deleteRelease(ref config.ReleaseRef) error {
 
 func TestChannelsAgreeWithAModel(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: feature.ChannelLevel}, put("a/k", "1"), put("b/k", "1"))
+	fake.Apply(put("a/k", "1"), put("b/k", "1"))
 	m, random := &channelModel{map[config.ReleaseRef]string{}, map[string]*config.Channel{}}, rand.New(rand.NewPCG(5, 5))
 	keyBytes, refs, results := store.Current().LiveBytes, make([]config.ReleaseRef, 4), map[error]int{}
 	for step := range 4000 {
@@ -290,7 +292,6 @@ func TestChannelsAgreeWithAModel(t *testing.T) {
 
 func TestTheLargestPolicyEventSurvivesASnapshot(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: feature.PolicyEventLevel})
 	for revision, letter := range []string{"a", "b"} {
 		policy := config.DefaultChannelPolicy(strings.Repeat(letter, config.MaxKeyBytes))
 		for i := range config.MaxChannelItems {

@@ -13,8 +13,7 @@ import (
 // This file holds the commands that maintain history instead of changing keys.
 
 // Purge removes a namespace's history: its replaced and deleted values, and the reasons of its revisions. Like a
-// write, it creates a new revision, but it changes no key and no release. The cluster's feature level must be at
-// least FloorLevel.
+// write, it creates a new revision, but it changes no key and no release.
 //
 // Reads lose that history at once, but each following log entry frees only a part of its memory. On disk, the
 // log and older snapshots hold it until the member replaces them; see View.Purged.
@@ -134,8 +133,7 @@ func (s *Store) finishPurge(ctx context.Context) error {
 // drops some expired idempotency records. Its outcome is always OutcomeConflict.
 type Cleanup struct{}
 
-// Encode returns a delete whose precondition never holds. Every version of the program knows deletes, so a
-// Cleanup needs no feature level.
+// Encode returns a delete whose precondition never holds.
 func (Cleanup) Encode() ([]byte, error) {
 	return logcmd.Encode(logcmd.KindDelete, &logcmd.Cleanup, 0)
 }

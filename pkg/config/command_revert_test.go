@@ -128,7 +128,7 @@ func wholeActivity(t *testing.T, v *config.View, o config.ActivityOptions) (all 
 }
 
 func TestReasonsAndRevertsNeedLevel5(t *testing.T) {
-	store, fake := releaseStore(t, config.StoreOptions{})
+	store, fake := newStoreAt(t, feature.ReasonLevel-1, config.StoreOptions{})
 	fails(t, config.ErrFeatureLevel)(store.Revert(t.Context(), config.Revert{Namespace: "pay", Revision: 1}))
 	fails(t, nil)(store.Put(t.Context(), *put("a", "1")))
 	if !bytes.Equal(fake.proposed, encode(t, put("a", "1"))) {

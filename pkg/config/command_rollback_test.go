@@ -154,7 +154,7 @@ func TestALongHistoryKeepsRollbacksAndDifferencesShort(t *testing.T) {
 	rewrite := func() {
 		for i := 0; i < many; {
 			var operations []config.Operation
-			for ; len(operations) < config.MaxTxnOperations && i < many; i++ {
+			for ; len(operations) < 100 && i < many; i++ {
 				operations = append(operations, putOp(fmt.Sprintf("b/%05d", i), "b"))
 			}
 			l.Apply(&config.Txn{Namespace: "pay", Then: operations})

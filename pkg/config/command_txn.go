@@ -3,14 +3,12 @@ package config
 import (
 	"slices"
 
-	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// MaxTxnOperations limits a transaction's conditions, and its operations in Then and Else
-// together, below ReleaseLevel. See TxnLimit.
-const MaxTxnOperations = model.MaxTxnOperations // 128
+// MaxTxnOperations limits a transaction's conditions, and its operations in Then and Else together.
+const MaxTxnOperations = model.MaxLargeTxnOperations // 1000
 
 // Txn is a flat transaction in one namespace. It applies Then or Else as one revision, or
 // nothing.
@@ -67,13 +65,11 @@ type TxnResult = model.TxnResult
 type OperationResult = model.OperationResult
 
 // Encode checks the transaction and returns it as a command. It returns an
-// InvalidError or ErrTooLarge when it can never succeed. The command is valid at
-// every feature level, so MaxTxnOperations applies.
-func (t *Txn) Encode() ([]byte, error) { return t.EncodeAt(feature.FirstLevel) }
+// InvalidError or ErrTooLarge when it can never succeed.
+func (t *Txn) Encode() ([]byte, error) { return logcmd.EncodeWithMeta(t.command()) }
 
-// command checks the transaction against the limits of a feature level, and returns it encoded, with its
-// idempotency metadata kept separate.
-func (t *Txn) command(level uint64) ([]byte, logcmd.WriteMeta, error) {
+// command checks the transaction, and returns it encoded, with its idempotency metadata kept separate.
+func (t *Txn) command() ([]byte, logcmd.WriteMeta, error) {
 	fields := logcmd.Txn{Namespace: t.Namespace}
 	for _, c := range t.If {
 		fields.If = append(fields.If, logcmd.Condition{
@@ -83,7 +79,7 @@ func (t *Txn) command(level uint64) ([]byte, logcmd.WriteMeta, error) {
 	fields.Then = logOperations(t.Then)
 	fields.Else = logOperations(t.Else)
 	payloadBytes := operationsBytes(fields.Then) + operationsBytes(fields.Else)
-	if err := fields.CheckSize(level); err != nil {
+	if err := fields.CheckSize(FeatureLevel); err != nil {
 		return nil, logcmd.WriteMeta{}, err
 	}
 	if err := fields.Check(); err != nil {
@@ -106,7 +102,7 @@ func (t *Txn) command(level uint64) ([]byte, logcmd.WriteMeta, error) {
 	if err != nil {
 		return nil, logcmd.WriteMeta{}, err
 	}
-	// Byte 1 is the layout's version. A small transaction uses the first, which older members can read.
+	// Byte 1 is the layout's version. A small transaction uses the first.
 	command[1] = fields.Layout()
 	return command, logcmd.NewWriteMeta(t.Namespace, t.Idempotency, logcmd.KindTxn, &fields), nil
 }
@@ -135,12 +131,8 @@ func (t *Txn) freesSpace() bool {
 	return !slices.ContainsFunc(t.Then, puts) && !slices.ContainsFunc(t.Else, puts)
 }
 
-// MaxLargeTxnOperations replaces MaxTxnOperations from ReleaseLevel on.
-const MaxLargeTxnOperations = model.MaxLargeTxnOperations // 1000
+// MaxLargeTxnOperations is MaxTxnOperations.
+const MaxLargeTxnOperations = MaxTxnOperations
 
-// TxnLimit returns how many operations, and how many conditions, a transaction
-// may have at a feature level.
-func TxnLimit(level uint64) int { return model.TxnLimit(level) }
-
-// EncodeAt is Encode for a store that has reached a feature level.
-func (t *Txn) EncodeAt(level uint64) ([]byte, error) { return logcmd.EncodeWithMeta(t.command(level)) }
+// EncodeAt is Encode.
+func (t *Txn) EncodeAt(uint64) ([]byte, error) { return t.Encode() }

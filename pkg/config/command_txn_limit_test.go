@@ -3,22 +3,26 @@ package config_test
 import (
 	"errors"
 	"reflect"
-	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 )
 
 func TestTheTransactionLimitFollowsTheLevel(t *testing.T) {
-	for level, limit := range map[uint64]int{1: 128, 2: 128, 3: 128, 4: 1000} {
+	for level, limit := range map[uint64]int{1: 128, 2: 128, 3: 128, 4: 1000, feature.MinLevel: 1000} {
 		store, fake := preparedStore(t, level)
-		largest := statetest.LargeTxn("k", limit).Txn
+		largest := *statetest.LargeTxn("k", limit)
 		if result, _, err := store.Txn(t.Context(), largest); err != nil || int(result.Changes) != limit {
 			t.Errorf("level %d: %+v, %v", level, result, err)
 		}
-		_, _, err := store.Txn(t.Context(), statetest.LargeTxn("k", limit+1).Txn)
-		if !errors.Is(err, config.ErrInvalid) || strings.Contains(err.Error(), "level 4") != (level < 4) {
+		_, _, err := store.Txn(t.Context(), *statetest.LargeTxn("k", limit+1))
+		want := config.ErrInvalid
+		if level < feature.ReleaseLevel {
+			want = config.ErrFeatureLevel
+		}
+		if !errors.Is(err, want) {
 			t.Errorf("level %d, over the limit: %v", level, err)
 		}
 		oldLayout := encode(t, statetest.LargeTxn("k", 129))

@@ -27,8 +27,7 @@ func TestAStoreCompressesLargeCommandsFromLevel6(t *testing.T) {
 		"random bytes":      {6, string(noise), false},
 		"too little to win": {6, string(noise) + text[:10_000], false},
 	} {
-		store, fake := newStore(t, config.StoreOptions{})
-		fake.Apply(&config.FirstLevel{Level: c.level})
+		store, fake := newStoreAt(t, c.level, config.StoreOptions{})
 		if _, err := store.Put(t.Context(), *put("k", c.value)); err != nil ||
 			string(fake.State.View().Get("pay", "k").Value) != c.value {
 			t.Fatalf("%s: the value differs, error %v", name, err)

@@ -5,23 +5,13 @@ import "github.com/conclave-dev/conclave/pkg/config/document"
 // This file connects the store to package document, which parses, validates, patches and renders values. A
 // render combines many keys into one file.
 
-// Limits of package document.
-const (
-	MaxDocumentDepth = document.MaxDepth
-	MaxDocumentNodes = document.MaxNodes
-	MaxYAMLBytes     = document.MaxYAMLBytes
-	MaxRenderBytes   = document.MaxRenderBytes
-	MaxSchemaNodes   = document.MaxSchemaNodes
-	MaxSubschemas    = document.MaxSubschemas
-	MaxPatternBytes  = document.MaxPatternBytes
-	MaxViolations    = document.MaxViolations
-)
+// MaxRenderBytes limits a render.
+const MaxRenderBytes = document.MaxRenderBytes
 
 // Formats of Render. Package document lists all of them.
 const (
 	RenderJSON = document.JSON
 	RenderYAML = document.YAML
-	RenderEnv  = document.Env
 )
 
 type (
@@ -41,22 +31,9 @@ type (
 	Reserve = document.Reserve
 )
 
-// CompileSchema calls [document.CompileSchema].
-func CompileSchema(source []byte) (*Schema, error) { return document.CompileSchema(source) }
-
-// MergePatch calls [document.MergePatch].
-func MergePatch(value []byte, mediaType string, patch []byte) ([]byte, error) {
-	return document.MergePatch(value, mediaType, patch)
-}
-
 // Render calls [document.Workspace.Render] without a memory limit.
 func Render(entries []*Entry, prefix string, format RenderFormat) ([]byte, error) {
 	return new(document.Workspace).Render(partsOf(entries), document.RenderOptions{Prefix: prefix, Format: format})
-}
-
-// Render renders entries within the store's MemoryOptions.
-func (s *Store) Render(entries []*Entry, o document.RenderOptions) ([]byte, error) {
-	return s.Workspace().Render(partsOf(entries), o)
 }
 
 // MergePatch applies a merge patch within the store's MemoryOptions.

@@ -14,11 +14,11 @@ func TestWritesWaitBelowMinLevel(t *testing.T) {
 		for _, kind := range writeKinds {
 			var waits int
 			var setUp func() error
-			store, fake := newStore(t, config.StoreOptions{BeforeFirstWrite: func(context.Context) error {
+			store, fake := newStoreAt(t, level, config.StoreOptions{BeforeFirstWrite: func(context.Context) error {
 				waits++
 				return setUp()
 			}})
-			fake.Apply(raise(level), put("a", "1"), attach("s/", "true"))
+			fake.Apply(put("a", "1"), attach("s/", "true"))
 			if level < feature.MinLevel {
 				setUp = func() error { return errBroken }
 				if err := writeOfKind(t.Context(), store, kind); !errors.Is(err, errBroken) || fake.proposed != nil {

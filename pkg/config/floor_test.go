@@ -17,8 +17,8 @@ const smallHistoryBytes = 1 << 20
 
 // newFloorStore returns a store at a level, with 1 MiB of history.
 func newFloorStore(t *testing.T, level uint64) (*config.Store, *fakeReplicator) {
-	store, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: level}, &config.PutSettings{
+	store, fake := newStoreAt(t, level, config.StoreOptions{})
+	fake.Apply(&config.PutSettings{
 		Settings: config.Settings{HistoryBytes: smallHistoryBytes},
 	})
 	return store, fake
@@ -140,7 +140,6 @@ func TestAPurgeNeedsItsLevel(t *testing.T) {
 
 func TestALongPurgeHidesAtOnceAndDropsInSteps(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: feature.FloorLevel})
 	for i := range 3 * config.PurgeSteps {
 		fake.Apply(put(fmt.Sprint("k", i%5), "hunter2"), &config.Put{Namespace: "shop", Key: "k"})
 	}
@@ -173,7 +172,6 @@ func TestALongPurgeHidesAtOnceAndDropsInSteps(t *testing.T) {
 func TestARestoredOrRecoveredStoreFinishesAPendingPurge(t *testing.T) {
 	const now = 1_800_000_000_000_000
 	_, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: feature.FloorLevel})
 	for range 3 * config.PurgeSteps {
 		fake.Apply(put("db", "hunter2"))
 	}
@@ -245,7 +243,7 @@ func TestInterruptedPurgeHasUnknownOutcome(t *testing.T) {
 		"fault":     func(r *racing) { r.Apply(unknownCommand{}) },
 	} {
 		store, fake := newRacingStore(t)
-		fake.Apply(&config.FirstLevel{Level: feature.FloorLevel})
+		fake.Apply(&config.FirstLevel{Level: config.FeatureLevel})
 		for changes := 0; changes < 3*config.PurgeSteps; changes += 100 {
 			fake.Apply(statetest.LargeTxn("k", 100))
 		}

@@ -54,14 +54,14 @@ func TestTheStoresExamplesOfTheFormatsPageAreTrue(t *testing.T) {
 	written["level 3 payloads"] = bytes.Join(frames[2:len(frames)-1], nil)
 	written["make release"] = encode(t, makeRelease("v1", "a/", 42))
 	written["delete release"] = encode(t, deleteRelease("v1"))
-	store, level4 := releaseStore(t, config.StoreOptions{})
+	store, level4 := releaseStoreAt(t, feature.ReleaseLevel, config.StoreOptions{})
 	written["level 4 payloads"] = bytes.Join(statetest.Payloads(snapshot(t, level4.State))[4:7], nil)
 	fails(t, nil)(store.Rollback(t.Context(), config.Rollback{
 		Namespace: "pay", Prefix: "a/", ToRelease: "v1", Reason: "why", From: 1,
 	}))
 	written["rollback to a release"] = level4.proposed
 	written["revert with a reason"] = encode(t, because{"why", &config.Revert{Namespace: "pay", Revision: 7}})
-	_, level5 := channelStore(t)
+	_, level5 := channelStoreAt(t, feature.ChannelLevel)
 	rolling := rollingChannel(level5.State.View())
 	rolling.Channel.Policy.Checks, rolling.Channel.Rollout.First = []string{"c"}, "p"
 	written["set channel"] = encode(t, rolling)

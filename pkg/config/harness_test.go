@@ -77,10 +77,16 @@ func (f *fakeReplicator) Leader() (string, bool) {
 	return "node-1", !f.leaderless
 }
 
-// newStore returns a store over a fake replicator.
+// newStore returns a store over a fake replicator, at the newest feature level.
 func newStore(t testing.TB, o config.StoreOptions) (*config.Store, *fakeReplicator) {
 	t.Helper()
-	fake := &fakeReplicator{log: *newLog(t)}
+	return newStoreAt(t, config.FeatureLevel, o)
+}
+
+// newStoreAt is newStore at a feature level, for the rules by which old logs replay.
+func newStoreAt(t testing.TB, level uint64, o config.StoreOptions) (*config.Store, *fakeReplicator) {
+	t.Helper()
+	fake := &fakeReplicator{log: log{T: t, State: statetest.NewStateAtLevel(level)}}
 	store, err := config.NewStore(fake.State, fake, o)
 	if err != nil {
 		t.Fatal(err)

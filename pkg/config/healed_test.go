@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
@@ -25,7 +24,7 @@ func TestFollowerOfHealedStateMissesNothing(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				store, fake := newStore(t, config.StoreOptions{})
 				run(t, store)
-				before, err := store.Follow("pay", "", 0)
+				before, _, err := store.FollowInPlace("pay", "", 0)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -122,7 +121,7 @@ func TestAPageWaitsNoLongerThanAReadMay(t *testing.T) {
 // ErrParked promises that the write is never applied, so the command must stay out of the log.
 func TestWriteIsNotProposedAfterFault(t *testing.T) {
 	for _, kind := range writeKinds {
-		store, fake := preparedStore(t, feature.AccessLevel)
+		store, fake := preparedStore(t, config.FeatureLevel)
 		// The state stops after the write has taken its view.
 		ctx := writer(t, "user:a", func(int) { fake.Apply(unknownCommand{}) })
 		err := writeOfKind(ctx, store, kind)

@@ -53,7 +53,7 @@ func putKeys(l *log, keys int, value string) (revision uint64) {
 		for i := range 1000 {
 			txn.Then = append(txn.Then, putOp(fmt.Sprint("k", first+i), value))
 		}
-		revision = l.Apply(statetest.TxnAtLevel4{Txn: txn}).Revision
+		revision = l.Apply(&txn).Revision
 	}
 	return revision
 }
@@ -304,8 +304,7 @@ func TestRaiseKeepsForgettingAfterChosenAge(t *testing.T) {
 }
 
 func TestPutSettingsChecksHistoryVersions(t *testing.T) {
-	store, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: feature.RetentionLevel - 1})
+	store, fake := newStoreAt(t, feature.RetentionLevel-1, config.StoreOptions{})
 	set := func(versions int64) (config.Result, error) {
 		return store.PutSettings(t.Context(), config.PutSettings{Settings: config.Settings{HistoryVersions: versions}})
 	}

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"sort"
 	"time"
 )
@@ -9,19 +8,7 @@ import (
 // wrongClockRevisions is the longest run of revisions with wrong times that a search looks past.
 const wrongClockRevisions = 256
 
-// RevisionAtTime returns the revision that was current at t, by the leaders' clocks. If a wrong clock gave a
-// revision a time that contradicts its neighbors', their times decide whether it came before t. It returns
-// ErrPruned if history starts after t.
-func (v *View) RevisionAtTime(t time.Time) (uint64, error) {
-	revision := v.lastRevisionBy(t)
-	if floor := v.Oldest(); revision < floor {
-		return 0, fmt.Errorf("%w: history doesn't reach %s; name a later time, or a revision from %d on",
-			ErrPruned, t.UTC().Format(time.RFC3339), floor)
-	}
-	return revision, nil
-}
-
-// RevisionAtTimeIn is RevisionAtTime for one namespace, and the same as RevisionIn.
+// RevisionAtTimeIn is RevisionIn.
 func (v *View) RevisionAtTimeIn(namespace string, t time.Time) (uint64, error) {
 	return v.RevisionIn(namespace, t)
 }

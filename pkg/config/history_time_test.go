@@ -34,8 +34,8 @@ func TestRevisionAtTimeWrongClock(t *testing.T) {
 			if got, err := view.RevisionIn("pay", time.UnixMilli(asked)); got != test.want || err != nil {
 				t.Errorf("%s: RevisionIn = %d, %v, want %d", name, got, err, test.want)
 			}
-			if got, err := view.RevisionAtTimeIn("pay", time.UnixMilli(asked)); got != test.want || err != nil {
-				t.Errorf("%s: RevisionAtTimeIn = %d, %v, want %d", name, got, err, test.want)
+			if got, err := view.RevisionIn("pay", time.UnixMilli(asked)); got != test.want || err != nil {
+				t.Errorf("%s: RevisionIn = %d, %v, want %d", name, got, err, test.want)
 			}
 		}
 	}

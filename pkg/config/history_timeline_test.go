@@ -82,12 +82,12 @@ func TestRevisionAtTimeIncludesNothingLater(t *testing.T) {
 	}
 	l.State.Publish()
 	for millis, want := range map[int64]uint64{-1: 0, 99: 0, 100: 2, 250: 2, 300: 4, 999: 5} {
-		if got, err := l.State.View().RevisionAtTime(time.UnixMilli(millis)); got != want || err != nil {
+		if got, err := l.State.View().RevisionIn("pay", time.UnixMilli(millis)); got != want || err != nil {
 			t.Errorf("at %d: %d, %v, want %d", millis, got, err, want)
 		}
 	}
 	l.Apply(&config.Recover{TimeMicros: 1})
-	if _, err := l.State.View().RevisionAtTime(time.UnixMilli(300)); !errors.Is(err, config.ErrPruned) {
+	if _, err := l.State.View().RevisionIn("pay", time.UnixMilli(300)); !errors.Is(err, config.ErrPruned) {
 		t.Errorf("without history: %v", err)
 	}
 }

@@ -79,7 +79,7 @@ func (f undoFixture) mostWithoutWarning(limit int) int {
 	for i, key := range f.files[:min(limit, len(f.files))] {
 		entry := view.Get("pay", key)
 		change.Add(key, entry.MediaType, entry.Value)
-		change.InBatches = i >= config.MaxLargeTxnOperations
+		change.InBatches = i >= config.MaxTxnOperations
 		if change.UndoWarning(bounds) != "" {
 			return i
 		}
@@ -90,12 +90,12 @@ func (f undoFixture) mostWithoutWarning(limit int) int {
 // deleted returns a copy of the store in which files are deleted.
 func (f undoFixture) deleted(files int) *log {
 	l := f.Restored()
-	for batch := range slices.Chunk(f.files[:files], config.MaxLargeTxnOperations) {
+	for batch := range slices.Chunk(f.files[:files], config.MaxTxnOperations) {
 		txn := config.Txn{Namespace: "pay"}
 		for _, key := range batch {
 			txn.Then = append(txn.Then, delOp(key))
 		}
-		if err := l.Apply(statetest.TxnAtLevel4{Txn: txn}).Err(); err != nil {
+		if err := l.Apply(&txn).Err(); err != nil {
 			f.T.Fatal(err)
 		}
 	}
@@ -132,7 +132,7 @@ func TestUndoBoundsHoldInFullStores(t *testing.T) {
 				f := newUndoFixture(t, historyBytes, p, files, fileBytes)
 				unwarned := f.mostWithoutWarning(files)
 				// The counts grow by half, and include the largest one without a warning.
-				counts := []int{unwarned, min(unwarned, config.MaxLargeTxnOperations)}
+				counts := []int{unwarned, min(unwarned, config.MaxTxnOperations)}
 				for count := files; count > unwarned/4 && count > 0; count = count * 2 / 3 {
 					counts = append(counts, count)
 				}

@@ -12,7 +12,7 @@ import (
 )
 
 func TestEmptyAccessDocumentsGiveWay(t *testing.T) {
-	store, fake := accessStore(t, config.StoreOptions{})
+	store, fake := newStoreAt(t, feature.RetentionLevel-1, config.StoreOptions{})
 	enforced := &access.Document{Mode: access.Enforced}
 	// The oldest document has a mode. The next two are empty, and sort last by name.
 	for i := range config.MaxAccessDocuments {

@@ -18,8 +18,12 @@ func deleteRelease(name string) *config.DeleteRelease {
 
 // releaseStore has a/k at revision 1, and its release v1 of a/.
 func releaseStore(t testing.TB, o config.StoreOptions) (*config.Store, *fakeReplicator) {
-	store, fake := newStore(t, o)
-	fake.Apply(&config.FirstLevel{Level: feature.ReleaseLevel}, put("a/k", "1"), makeRelease("v1", "a/", 0))
+	return releaseStoreAt(t, config.FeatureLevel, o)
+}
+
+func releaseStoreAt(t testing.TB, level uint64, o config.StoreOptions) (*config.Store, *fakeReplicator) {
+	store, fake := newStoreAt(t, feature.FirstLevel, o)
+	fake.Apply(&config.FirstLevel{Level: level}, put("a/k", "1"), makeRelease("v1", "a/", 0))
 	return store, fake
 }
 
@@ -56,8 +60,10 @@ func TestReadsOutsideAReleaseAreErrors(t *testing.T) {
 	}
 }
 
+// At this level each release counts as a full copy, which old logs rely on.
 func TestAFullStoreRefusesReleasesAndDeletesThem(t *testing.T) {
-	store, fake := releaseStore(t, config.StoreOptions{Memory: config.MemoryOptions{MaxStateBytes: 1}})
+	noMemory := config.StoreOptions{Memory: config.MemoryOptions{MaxStateBytes: 1}}
+	store, fake := releaseStoreAt(t, feature.ReleaseLevel, noMemory)
 	before := store.Current()
 	fails(t, config.ErrMemoryFull)(store.MakeRelease(t.Context(), *makeRelease("v2", "a/", 0)))
 	for _, c := range []struct {
@@ -139,7 +145,7 @@ func TestReleasesTakeNoMoreMemoryThanTheyCount(t *testing.T) {
 			return heap, state.View().StateBytes()
 		}
 		baseHeap, baseCounted := restored()
-		for i := range config.MaxReleases - 1 {
+		for i := range 99 {
 			fake.Apply(makeRelease(fmt.Sprint(i), prefix, 0))
 		}
 		heap, counted := restored()
@@ -151,7 +157,7 @@ func TestReleasesTakeNoMoreMemoryThanTheyCount(t *testing.T) {
 }
 
 func TestAReplayingMemberServesNoOldRulesToSessions(t *testing.T) {
-	store, fake := accessStore(t, config.StoreOptions{Ready: func() error { return config.ErrNotReady }})
+	store, fake := newStore(t, config.StoreOptions{Ready: func() error { return config.ErrNotReady }})
 	session := config.ReadOptions{Level: config.Session}
 	fake.barrier = func(context.Context) error { return config.ErrNoLeader }
 	if _, _, err := store.View(t.Context(), session); !errors.Is(err, config.ErrNotReady) {

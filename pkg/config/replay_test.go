@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 )
 
@@ -42,9 +43,9 @@ func (r *recording) write(ctx context.Context, store *config.Store) error {
 	var err error
 	switch r.random.IntN(16) {
 	case 0:
-		document := []string{statetest.ObjectSchema, statetest.PortSchema, "true"}[r.random.IntN(3)]
+		source := []string{statetest.ObjectSchema, statetest.PortSchema, "true"}[r.random.IntN(3)]
 		_, err = store.AttachSchema(ctx, config.AttachSchema{
-			Namespace: namespace, Prefix: prefix, Document: []byte(document), Idempotency: idempotency,
+			Namespace: namespace, Prefix: prefix, Document: []byte(source), Idempotency: idempotency,
 		})
 	case 1:
 		_, err = store.DetachSchema(ctx, config.DetachSchema{Namespace: namespace, Prefix: prefix, Idempotency: idempotency})
@@ -146,7 +147,7 @@ func checkValues(t *testing.T, v *config.View) {
 	t.Helper()
 	for n := range v.Namespaces() {
 		for _, attached := range v.Schemas(n.Name) {
-			schema, err := config.CompileSchema(attached.Document)
+			schema, err := document.CompileSchema(attached.Document)
 			if err != nil {
 				t.Fatal(err)
 			}

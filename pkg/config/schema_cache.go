@@ -3,6 +3,8 @@ package config
 import (
 	"cmp"
 	"sync"
+
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // Limits of a SchemaCache. A compiled schema takes some ten times the memory
@@ -45,9 +47,9 @@ type cachedSchema struct {
 	lastUsed uint64
 }
 
-// Get returns the compiled schema for id, and compiles document if the cache lacks it. It returns the same
-// errors as CompileSchema.
-func (c *SchemaCache) Get(id SchemaID, document []byte) (*Schema, error) {
+// Get returns the compiled schema for id, and compiles source if the cache lacks it. It returns the same
+// errors as document.CompileSchema.
+func (c *SchemaCache) Get(id SchemaID, source []byte) (*Schema, error) {
 	if schema := c.lookUp(id); schema != nil {
 		return schema, nil
 	}
@@ -57,11 +59,11 @@ func (c *SchemaCache) Get(id SchemaID, document []byte) (*Schema, error) {
 	if schema := c.lookUp(id); schema != nil {
 		return schema, nil
 	}
-	schema, err := CompileSchema(document)
+	schema, err := document.CompileSchema(source)
 	if err != nil {
 		return nil, err
 	}
-	c.add(id, schema, len(document)+instructionBytes*schema.Instructions())
+	c.add(id, schema, len(source)+instructionBytes*schema.Instructions())
 	return schema, nil
 }
 

@@ -16,8 +16,7 @@ func markSensitive(prefixes ...string) *config.SetAccess {
 }
 
 func TestSensitivePrefixesNeedTheirLevel(t *testing.T) {
-	store, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(&config.FirstLevel{Level: feature.SensitiveLevel - 1})
+	store, _ := newStoreAt(t, feature.SensitiveLevel-1, config.StoreOptions{})
 	_, tried := store.TrySetAccess(t.Context(), *markSensitive("secrets/"))
 	_, set := store.SetAccess(t.Context(), *markSensitive("secrets/"))
 	if !errors.Is(tried, config.ErrFeatureLevel) || !errors.Is(set, config.ErrFeatureLevel) {

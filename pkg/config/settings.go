@@ -18,9 +18,9 @@ import (
 // the level stops applying the log.
 //
 // HistoryVersions is how many of a live key's last writes can still be read and reverted after
-// pruning: 1 to MaxHistoryVersions, or NoHistoryVersions. It needs RetentionLevel. With 0, a key
-// keeps three, or none if HistoryAgeMillis is below its default. The method
-// ProtectedWrites returns the number in effect. The write that raises the store to RetentionLevel
+// pruning: 1 to MaxHistoryVersions, or NoHistoryVersions. With 0, a key keeps three, or none if
+// HistoryAgeMillis is below its default. The method ProtectedWrites returns the number in effect.
+// The write that raises an older store to feature.RetentionLevel can't set the field. It
 // sets NoHistoryVersions if HistoryAgeMillis or HistoryRevisions differs from its default.
 type Settings = model.Settings
 

@@ -69,7 +69,7 @@ func TestACommandOfAHigherFeatureLevelIsNotProposed(t *testing.T) {
 	if _, err := store.Put(t.Context(), *put("a", "1")); err != nil {
 		t.Fatal(err)
 	}
-	config.DemandLevel(t, 2)
+	config.DemandLevel(t, config.FeatureLevel+1)
 	if _, err := store.Put(t.Context(), *put("a", "2")); !errors.Is(err, config.ErrFeatureLevel) {
 		t.Errorf("%v, want ErrFeatureLevel", err)
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config/internal/barrier"
-	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
@@ -27,8 +26,8 @@ type StoreOptions struct {
 	// Parked returns an ErrParked while the member is quarantined, and may serve nothing. Each read calls it.
 	// Nil means never parked.
 	Parked func() error
-	// BeforeFirstWrite is called before each write while the local revision is 0. It
-	// lets the owner finish setting up a new store. Its error refuses the write.
+	// BeforeFirstWrite is called before each write while the local state is at revision 0, or below feature.MinLevel.
+	// It lets the owner finish setting up a new store, or raising an old one. Its error refuses the write.
 	BeforeFirstWrite func(context.Context) error
 	// Now is the monotonic clock for Standing.Staleness. Nil means time.Now.
 	Now func() time.Time
@@ -158,20 +157,11 @@ func (s *Store) Delete(ctx context.Context, d Delete) (Result, error) {
 // validated. Errors: ErrConflict if a condition fails and there is no Else, and the errors of
 // Put.
 func (s *Store) Txn(ctx context.Context, t Txn) (Result, []*Entry, error) {
-	// The size limit of a transaction depends on the store's feature level, and this member may not have applied
-	// a raise yet. So encode with the limit of the newest level. submit checks the real level, and catches up
-	// before it refuses.
-	command, meta, err := t.command(FeatureLevel)
+	command, meta, err := t.command()
 	if err != nil {
-		_, err = t.EncodeAt(s.Current().Settings.FeatureLevel) // Report the limit of the store's feature level.
 		return Result{}, nil, err
 	}
 	result, err := s.submit(ctx, meta, command, spaceEffect(t.freesSpace()), s.validatorFor(ctx, t.Namespace, t.values()))
-	// Byte 1 is the command's layout. The large layout means that the transaction exceeds the limit of the early
-	// feature levels.
-	if command[1] == logcmd.LargeTxnLayout && errors.Is(err, ErrFeatureLevel) {
-		_, err = t.Encode() // Report the lower limit as an ordinary ErrInvalid.
-	}
 	if err != nil {
 		return result, nil, fmt.Errorf("transaction in %s: %w", t.Namespace, err)
 	}

@@ -333,7 +333,7 @@ func TestAParkedMemberServesNothing(t *testing.T) {
 	if _, err := store.Put(t.Context(), *put("a", "1")); err != nil {
 		t.Fatal(err)
 	}
-	follower, err := store.Follow("pay", "", 0)
+	follower, _, err := store.FollowInPlace("pay", "", 0)
 	if err != nil {
 		t.Fatal(err)
 	}

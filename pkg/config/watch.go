@@ -87,14 +87,6 @@ func (s *Store) takeWatches(count int64) error {
 // opened. Delivery needs Store.Run.
 func (w *Watch) Changed() <-chan struct{} { return w.changed }
 
-// Also returns a channel like Changed for a further scope, which doesn't count as a
-// watch. The caller must call stop once, before Close. WatchAny is simpler to use.
-func (w *Watch) Also(scope Scope) (changed <-chan struct{}, stop func()) {
-	hub := &w.store.state.hub
-	t := hub.Subscribe(scope)
-	return t.Changed, func() { hub.Unsubscribe(scope, t) }
-}
-
 // Close releases the watch. Call it exactly once.
 func (w *Watch) Close() {
 	hub := &w.store.state.hub

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
@@ -36,23 +35,6 @@ type Follower struct {
 	atEnd bool
 	// foreign is set if the cursor belongs to another store.
 	foreign bool
-	// hasSlot is set if a Place, a reservation of watch slots, already counts the follower against the limit.
-	hasSlot bool
-}
-
-// Follow returns a follower of the revisions after from. The prefix may be empty. from may
-// be a cursor of any member of this store, even a member that is ahead. A follower counts as
-// a watch. Errors: ErrInvalid, ErrTooManyWatches.
-func (s *Store) Follow(namespace, prefix string, from uint64) (*Follower, error) {
-	f, err := s.newFollower(namespace, prefix, from)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.takeWatches(1); err != nil {
-		return nil, fmt.Errorf("follow %s/%s: %w", namespace, prefix, err)
-	}
-	s.state.hub.Watches.Add(1)
-	return f, nil
 }
 
 func (s *Store) newFollower(namespace, prefix string, from uint64) (*Follower, error) {
@@ -191,9 +173,6 @@ func (f *Follower) Close() {
 		f.topic = nil
 	}
 	f.store.state.hub.Watches.Add(-1)
-	if !f.hasSlot {
-		f.store.plainWatches.Add(-1)
-	}
 }
 
 // revisionInScope returns r with only its changes under a namespace's prefix, or nil if there are none. whole

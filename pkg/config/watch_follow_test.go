@@ -19,10 +19,11 @@ import (
 // follow returns a follower that the test closes at its end.
 func follow(t testing.TB, store *config.Store, namespace, prefix string, from uint64) *config.Follower {
 	t.Helper()
-	f, err := store.Follow(namespace, prefix, from)
+	f, place, err := store.FollowInPlace(namespace, prefix, from)
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(place.Release)
 	t.Cleanup(f.Close)
 	return f
 }
@@ -353,23 +354,24 @@ func TestFollowersAreCheckedAndLimited(t *testing.T) {
 	for name, s := range map[string]scope{
 		"namespace": {"Pay", "", 0}, "prefix": {"pay", "/", 0}, "revision": {"pay", "", 1 << 60},
 	} {
-		_, err := store.Follow(s.namespace, s.prefix, s.from)
+		_, _, err := store.FollowInPlace(s.namespace, s.prefix, s.from)
 		if invalid := (*config.InvalidError)(nil); !errors.As(err, &invalid) || invalid.What != name {
 			t.Errorf("%+v: %v, want an invalid %s", s, err, name)
 		}
 	}
-	for range 2 { // Close must free the slot.
-		f, err := store.Follow("pay", "", 0)
+	for range 2 { // Release must free the slot.
+		f, place, err := store.FollowInPlace("pay", "", 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if _, _, err := f.Next(); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := store.Follow("pay", "", 0); !errors.Is(err, config.ErrTooManyWatches) {
+		if _, _, err := store.FollowInPlace("pay", "", 0); !errors.Is(err, config.ErrTooManyWatches) {
 			t.Errorf("one too many: %v", err)
 		}
 		f.Close()
+		place.Release()
 		if n := store.Topics(); n != 0 {
 			t.Errorf("%d topics are left", n)
 		}
@@ -410,12 +412,12 @@ func TestFollowersMissNoConcurrentWrite(t *testing.T) {
 
 func TestDeliverWorksWithoutRun(t *testing.T) {
 	store, fake := newStore(t, config.StoreOptions{})
-	inside, err := store.Follow("pay", "a", 0)
+	inside, _, err := store.FollowInPlace("pay", "a", 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer inside.Close()
-	outside, err := store.Follow("pay", "b", 0)
+	outside, _, err := store.FollowInPlace("pay", "b", 0)
 	if err != nil {
 		t.Fatal(err)
 	}

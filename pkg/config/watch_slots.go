@@ -148,8 +148,9 @@ func (p *Place) Watch(scope Scope, others ...Scope) *Watch {
 	return w
 }
 
-// FollowInPlace is like Follow, but reserves a slot with TakePlace. The caller must close the Follower and
-// release the Place.
+// FollowInPlace returns a follower of the revisions after from, and reserves a slot for it with TakePlace. The
+// prefix may be empty. from may be a cursor of any member of this store, even a member that is ahead. The caller must
+// close the Follower and release the Place. Errors: ErrInvalid, ErrTooManyWatches.
 func (s *Store) FollowInPlace(namespace, prefix string, from uint64) (*Follower, *Place, error) {
 	f, err := s.newFollower(namespace, prefix, from)
 	if err != nil {
@@ -159,7 +160,6 @@ func (s *Store) FollowInPlace(namespace, prefix string, from uint64) (*Follower,
 	if err != nil {
 		return nil, nil, fmt.Errorf("follow %s/%s: %w", namespace, prefix, err)
 	}
-	f.hasSlot = true
 	s.state.hub.Watches.Add(1)
 	return f, place, nil
 }

@@ -86,8 +86,8 @@ func TestLargeDocumentsNeedAReservation(t *testing.T) {
 		fake.Apply(&schema)
 		_, errs["put"] = store.Put(t.Context(), write)
 		_, errs["patch"] = store.MergePatch(value, write.MediaType, []byte("{}"))
-		_, errs["render"] = store.Render([]*config.Entry{fake.State.View().Get("pay", "a")},
-			document.RenderOptions{Prefix: "", Format: config.RenderYAML})
+		_, errs["render"] = store.Workspace().Render([]document.Part{{Key: "a", Value: value, MediaType: typeJSON}},
+			document.RenderOptions{Prefix: "", Format: document.YAML})
 		for what, err := range errs {
 			if !errors.Is(err, want) {
 				t.Errorf("%s of %d items: got %v, want %v", what, items, err, want)
@@ -104,8 +104,8 @@ func TestAliasesCannotExpandBeyondTheRenderLimit(t *testing.T) {
 		return func() {}, nil
 	}}})
 	value := "- &a " + strings.Repeat("x", 500_000) + "\n" + strings.Repeat("- *a\n", 1000)
-	_, err := store.Render([]*config.Entry{{Key: "a", Value: []byte(value), MediaType: "application/yaml"}},
-		document.RenderOptions{Prefix: "", Format: config.RenderJSON})
+	_, err := store.Workspace().Render([]document.Part{{Key: "a", Value: []byte(value), MediaType: "application/yaml"}},
+		document.RenderOptions{Prefix: "", Format: document.JSON})
 	if !errors.Is(err, config.ErrTooLarge) {
 		t.Errorf("got %v, want ErrTooLarge", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
@@ -67,7 +68,7 @@ func raise(level uint64) *config.PutSettings {
 }
 
 func preparedStore(t *testing.T, level uint64) (*config.Store, *fakeReplicator) {
-	store, fake := newStore(t, config.StoreOptions{})
+	store, fake := newStoreAt(t, feature.FirstLevel, config.StoreOptions{})
 	fake.Apply(raise(level), put("a", "1"), attach("s/", "true"))
 	return store, fake
 }
@@ -114,7 +115,7 @@ func TestNoWritePassesByReplacedRules(t *testing.T) {
 
 func TestAnotherTenantDelaysNoWrite(t *testing.T) {
 	for _, kind := range writeKinds {
-		store, fake := preparedStore(t, 3)
+		store, fake := preparedStore(t, config.FeatureLevel)
 		fake.Apply(grant("pay", "user:a"))
 		ctx := writer(t, "user:a", func(int) { fake.Apply(grant("other", "user:b")) })
 		if err := writeOfKind(ctx, store, kind); err != nil ||
@@ -129,7 +130,7 @@ func TestAnotherTenantDelaysNoWrite(t *testing.T) {
 
 func TestWriteIsAuthorizedAtMostFiveTimes(t *testing.T) {
 	for races, want := range map[int]error{4: nil, 5: config.ErrAccessRace} {
-		store, fake := preparedStore(t, 3)
+		store, fake := preparedStore(t, config.FeatureLevel)
 		err := writeOfKind(writer(t, "user:a", func(decisions int) {
 			if decisions <= races {
 				fake.Apply(grant("pay", "user:a"))
@@ -143,7 +144,7 @@ func TestWriteIsAuthorizedAtMostFiveTimes(t *testing.T) {
 
 func TestARefusalIsCheckedAgainAfterABarrier(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		store, fake := preparedStore(t, 3)
+		store, fake := preparedStore(t, config.FeatureLevel)
 		fake.Apply(grant("pay", "user:b"))
 		ctx, began := writer(t, "user:a", nil), time.Now()
 		fake.barrier = func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
@@ -163,7 +164,7 @@ func TestARefusalIsCheckedAgainAfterABarrier(t *testing.T) {
 }
 
 func TestDryRunsAreAuthorized(t *testing.T) {
-	store, fake := preparedStore(t, 3)
+	store, fake := preparedStore(t, config.FeatureLevel)
 	fake.Apply(grant("pay", "user:a"))
 	for who, want := range map[string]error{"user:a": nil, "user:b": errForbidden} {
 		ctx := writer(t, who, nil)
@@ -178,7 +179,7 @@ func TestDryRunsAreAuthorized(t *testing.T) {
 
 func TestInternalWritesNeedNoPermissions(t *testing.T) {
 	for _, kind := range writeKinds {
-		store, fake := preparedStore(t, 3)
+		store, fake := preparedStore(t, config.FeatureLevel)
 		fake.Apply(grant("", "user:a"))
 		if err := writeOfKind(t.Context(), store, kind); err != nil {
 			t.Errorf("%s: %v", kind, err)
@@ -212,7 +213,7 @@ func TestAuthorsLeaveNoTraceBelowLevel3(t *testing.T) {
 }
 
 func TestIdempotencyRecordIsBoundToAuthor(t *testing.T) {
-	store, _ := preparedStore(t, 3)
+	store, _ := preparedStore(t, config.FeatureLevel)
 	for _, who := range []string{"user:a", "user:b", "", "user:a"} {
 		result, err := store.Put(writer(t, who, nil), *keyed("i", "a", "2"))
 		if errors.Is(err, config.ErrIdempotencyReused) == (who == "user:a") || result.Revision != 4 {
@@ -223,15 +224,15 @@ func TestIdempotencyRecordIsBoundToAuthor(t *testing.T) {
 
 func TestARetryAcrossTheLevelRaiseGetsItsAnswer(t *testing.T) {
 	request := keyed("i", "a", "2")
-	store, fake := newStore(t, config.StoreOptions{})
-	fake.Apply(request, raise(3))
+	store, fake := newStoreAt(t, feature.FirstLevel, config.StoreOptions{})
+	fake.Apply(request, raise(feature.MinLevel))
 	if result, err := store.Put(writer(t, "user:a", nil), *request); err != nil || result.Revision != 1 {
 		t.Errorf("first sent before the raise: %+v, %v", result, err)
 	}
 }
 
 func TestAnAuthorHasALimit(t *testing.T) {
-	store, _ := preparedStore(t, 3)
+	store, _ := preparedStore(t, config.FeatureLevel)
 	for length, want := range map[int]error{512: nil, 513: config.ErrInvalid} {
 		if err := writeOfKind(writer(t, strings.Repeat("a", length), nil), store, "put"); !errors.Is(err, want) {
 			t.Errorf("%d bytes: %v", length, err)

@@ -42,7 +42,6 @@ func fillShare(t *testing.T, store *config.Store, namespace string) int64 {
 
 func TestIdempotencyShareLeavesMemoryForOthers(t *testing.T) {
 	store, fake := newStore(t, littleKeptRoom)
-	fake.Apply(&config.FirstLevel{Level: 5})
 	fillAll := func(when string) {
 		for _, namespace := range []string{"noisy", "pay", "shop"} {
 			want := (keptRoom - store.Current().KeptBytes) * 3 / 4
@@ -87,7 +86,6 @@ func (h heldProposals) Propose(ctx context.Context, command []byte, freesSpace b
 func TestABurstOfKeyedWritesStaysWithinItsShare(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		_, fake := newStore(t, config.StoreOptions{})
-		fake.Apply(&config.FirstLevel{Level: 5})
 		held := heldProposals{fake, make(chan struct{}), new(sync.Mutex)}
 		store, err := config.NewStore(fake.State, held, littleKeptRoom)
 		if err != nil {

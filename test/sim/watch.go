@@ -24,6 +24,7 @@ type watcher struct {
 	incarnation int
 	// watch is the open watch, or nil. A config.Follower is unrelated to the Raft role.
 	watch *config.Follower
+	place *config.Place
 	// waiting is set if the last read reached the end of the available revisions.
 	waiting bool
 }
@@ -68,6 +69,7 @@ func (wt *watcher) connected() bool { return wt.watch != nil && wt.node.incarnat
 func (wt *watcher) disconnect() {
 	if wt.connected() {
 		wt.watch.Close()
+		wt.place.Release()
 	}
 	wt.watch = nil
 }
@@ -79,7 +81,7 @@ func (wt *watcher) follow(n *node) {
 		wt.sync(n)
 	}
 	var err error
-	wt.watch, err = n.store.Follow(namespace, wt.prefix, wt.cursor)
+	wt.watch, wt.place, err = n.store.FollowInPlace(namespace, wt.prefix, wt.cursor)
 	n.must(err)
 	wt.node = n
 	wt.incarnation = n.incarnation

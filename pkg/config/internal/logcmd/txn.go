@@ -3,7 +3,6 @@ package logcmd
 import (
 	"fmt"
 
-	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
@@ -133,13 +132,13 @@ func (f *Operation) check() error {
 // MaxTxnOperations uses the large layout.
 const (
 	smallTxnLayout = 1
-	LargeTxnLayout = 2
+	largeTxnLayout = 2
 )
 
 // Layout returns the oldest layout that holds the transaction.
 func (f *Txn) Layout() byte {
 	if max(len(f.If), len(f.Then)+len(f.Else)) > model.MaxTxnOperations {
-		return LargeTxnLayout
+		return largeTxnLayout
 	}
 	return smallTxnLayout
 }
@@ -147,15 +146,11 @@ func (f *Txn) Layout() byte {
 // CheckSize applies the limit of a feature level.
 func (f *Txn) CheckSize(level uint64) error {
 	limit := model.TxnLimit(level)
-	remedy := ""
-	if level < feature.ReleaseLevel && f.Layout() == LargeTxnLayout {
-		remedy = "; feature level 4 allows 1000 (upgrade all members, then run conclave settings set --feature-level 4)"
-	}
 	if n := len(f.Then) + len(f.Else); n == 0 || n > limit {
-		return model.Invalidf("transaction", "it has %d operations and must have 1 to %d%s", n, limit, remedy)
+		return model.Invalidf("transaction", "it has %d operations and must have 1 to %d", n, limit)
 	}
 	if len(f.If) > limit {
-		return model.Invalidf("transaction", "it has %d conditions; the limit is %d%s", len(f.If), limit, remedy)
+		return model.Invalidf("transaction", "it has %d conditions; the limit is %d", len(f.If), limit)
 	}
 	return nil
 }

@@ -24,12 +24,12 @@ func TestEncodeRejectsInvalidTransactions(t *testing.T) {
 	}
 	one := []config.Operation{getOp("a")}
 	for says, txn := range map[string]config.Txn{
-		"invalid namespace":     {Namespace: "P", Then: one},
-		"it has 0 operations":   {Namespace: "pay", If: conditions[:1]},
-		"it has 130 operations": {Namespace: "pay", Then: many, Else: many},
-		"it has 129 conditions": {Namespace: "pay", If: conditions, Then: one},
-		"invalid key":           {Namespace: "pay", Then: []config.Operation{getOp("a//b")}},
-		"invalid condition":     {Namespace: "pay", If: []config.Condition{{Key: "a"}}, Then: one},
+		"invalid namespace":      {Namespace: "P", Then: one},
+		"it has 0 operations":    {Namespace: "pay", If: conditions[:1]},
+		"it has 1002 operations": {Namespace: "pay", Then: many, Else: many},
+		"it has 1001 conditions": {Namespace: "pay", If: conditions, Then: one},
+		"invalid key":            {Namespace: "pay", Then: []config.Operation{getOp("a//b")}},
+		"invalid condition":      {Namespace: "pay", If: []config.Condition{{Key: "a"}}, Then: one},
 		`key "a" appears in more than one operation of a branch`: {
 			Namespace: "pay", Then: []config.Operation{getOp("a"), delOp("a")},
 		},
@@ -97,10 +97,9 @@ func TestATransactionWithMoreThanItShouldHaveIsMalformed(t *testing.T) {
 // Encode must reject the transaction without copying its values.
 func TestATransactionOfTheLargestValuesSaysThatItIsTooLarge(t *testing.T) {
 	txn := config.Txn{Namespace: "pay", Idempotency: "i"}
+	value := make([]byte, config.MaxValueBytes)
 	for i := range config.MaxTxnOperations {
-		txn.Then = append(txn.Then, config.Operation{
-			Kind: config.OperationPut, Key: fmt.Sprint(i), Value: make([]byte, config.MaxValueBytes),
-		})
+		txn.Then = append(txn.Then, config.Operation{Kind: config.OperationPut, Key: fmt.Sprint(i), Value: value})
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

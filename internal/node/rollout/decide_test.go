@@ -200,8 +200,10 @@ func TestEveryChannelCanKeepGeneratingReleases(t *testing.T) {
 	var releases []*config.Release
 	keep := rollout.Retention{Limit: config.MaxReleases, PerChannel: rollout.KeptReleases}
 	for revision := uint64(1); len(channels) < config.MaxChannels; {
-		name := fmt.Sprint("c", len(channels))
-		channels = append(channels, &config.Channel{Name: name, Policy: config.DefaultChannelPolicy(name + "/")})
+		for range config.MaxChannels / 4 {
+			name := fmt.Sprint("c", len(channels))
+			channels = append(channels, &config.Channel{Name: name, Policy: config.DefaultChannelPolicy(name + "/")})
+		}
 		for range 6 {
 			for _, c := range channels {
 				surplus := rollout.Surplus(c, "", releases, channels, keep)

@@ -59,7 +59,7 @@
 //	steps.go      A step begins, or the rollout completes.
 //	percentage.go A step's percentage selects readers by the hashes of their names.
 //
-// progress.go and turnover.go describe the result for people, and features.go says what the feature level allows.
+// progress.go and turnover.go describe the result for people.
 //
 // # Where a new rule goes
 //

@@ -107,8 +107,7 @@ func (r *reader) isOperator() bool { return r.row.History.Kind.IsOperator() }
 // isSkipped reports whether the reader is an importer that asks the rollout to continue without it.
 func (r *reader) isSkipped() bool { return r.row.History.Skip != readertable.NoSkip }
 
-// sendsFacts reports whether the reader sends the header Conclave-Reader-Facts. Scripts and agents of 0.3.0
-// don't.
+// sendsFacts reports whether the reader sends the header Conclave-Reader-Facts. Scripts don't.
 func (r *reader) sendsFacts() bool { return r.row.History.Kind != readertable.NoFacts }
 
 // allowsTrial reports whether the reader can try the candidate before the last step. It is false for an export

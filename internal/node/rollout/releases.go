@@ -37,7 +37,7 @@ type Retention struct {
 func RetentionOf(view *config.View, namespace string) Retention {
 	isHalfFull := func(used, quota int64) bool { return quota > 0 && 2*used >= quota }
 	usage := view.Namespace(namespace)
-	retention := Retention{Limit: config.ReleaseLimit(view.Settings.FeatureLevel), PerChannel: KeptReleases}
+	retention := Retention{Limit: config.MaxReleases, PerChannel: KeptReleases}
 	if isHalfFull(usage.Bytes, usage.Settings.QuotaBytes) || isHalfFull(view.LiveBytes, view.Settings.QuotaBytes) {
 		retention.PerChannel = keptReleasesNearQuota
 	}

@@ -92,8 +92,7 @@ func (d *decider) keepsRescueReader(current, best *reader) bool {
 		return true // It is trying the candidate, or works on it.
 	}
 	// current hasn't fetched the candidate, and may be in a crash back-off. Keep it only if best can't try the
-	// candidate sooner. An agent waits briefly at its start to be picked, except an agent of 0.3.0, which sends no
-	// header Conclave-Reader-Facts.
+	// candidate sooner. An agent waits briefly at its start to be picked. A script, which sends no facts, doesn't.
 	waitsToBePicked := best.sendsFacts()
 	bestCanTrySooner := waitsToBePicked || best.hasCandidate
 	return !bestCanTrySooner

@@ -5,9 +5,16 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
+	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 func TestRulesOfElections(t *testing.T) { checkRules(t, electionRules) }
+
+// forgetGroups gives a new leader the record as the earliest levels stored it, without a Fleet or an Attempt.
+func (s *scenario) forgetGroups() {
+	s.channel.Fleet, s.channel.Attempt = config.Fleet{}, config.Attempt{}
+	s.elect()
+}
 
 var electionRules = []rule{
 	{"under a new leader, the step stays, and its bake restarts", func(s *scenario) {
@@ -20,6 +27,20 @@ var electionRules = []rule{
 		s.expectCandidateReaders("web-0")
 		s.run(10 * time.Second)
 	}, "step 1: the bake to end"},
+	{"a rollout from before the raise to the minimum level continues without its groups", func(s *scenario) {
+		s.add("web", 2)
+		s.add("api", 2)
+		s.untilStep(2)
+		s.forgetGroups()
+		s.finish()
+	}, everyStepPassed},
+	{"and still tries the document that it hasn't reached", func(s *scenario) {
+		s.add("web", 2)
+		s.untilStep(2)
+		s.forgetGroups()
+		onCandidate(rejects, s.add("api", 1)...)
+		s.finish()
+	}, "withdrawn: reader api-0 rejected the candidate (check), and works on the stable release"},
 	{"a rejection withdraws before the new leader has heard from everybody", func(s *scenario) {
 		first := s.add("web", 2)[0]
 		s.untilBake(1)

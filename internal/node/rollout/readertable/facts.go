@@ -44,7 +44,7 @@ type Facts struct {
 type Kind uint8
 
 const (
-	// NoFacts is a reader that sends no facts: a script, or an agent of 0.3.0.
+	// NoFacts is a reader that sends no facts, such as a script.
 	NoFacts Kind = iota
 	// Agent is conclave agent.
 	Agent

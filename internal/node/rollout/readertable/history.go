@@ -58,9 +58,6 @@ type History struct {
 	// switching is set when a reader that had a document is sent the candidate, at documentSince. It stays set
 	// until the reader reports on the candidate.
 	switching bool
-	// MemberReportsSending is set if the Raft member that serves the reader reports when it sends a candidate.
-	// Members of 0.3.0 don't.
-	MemberReportsSending bool
 	// diedEarly is set if the reader's last unreported death came within MinHealthyTime, on the stable release.
 	diedEarly bool
 	// Returns counts how often the reader left and returned with the candidate during one step of one rollout.
@@ -68,7 +65,7 @@ type History struct {
 	Returns, step uint8
 	// returnsRollout has the low bits of that rollout's ID.
 	returnsRollout uint16
-	// stableSince has the low bits of the channel's StableSince, or 0 if the member sent none.
+	// stableSince has the low bits of the channel's StableSince, which is 0 before its first release.
 	stableSince uint32
 
 	// JoinedAt is the time of the reader's first report, or of its return after it left.
@@ -123,8 +120,6 @@ func (r *row) record(report *Report, seen time.Duration) {
 	r.recordStableFact(report, facts, seen)
 	r.recordDocument(report, facts, seen)
 	r.PackedFacts = facts
-	// report.Stable is the revision at which the stable release became stable. Only members of 0.3.0 omit it.
-	r.MemberReportsSending = report.Stable != 0
 	r.recordVerdict(report, seen)
 }
 

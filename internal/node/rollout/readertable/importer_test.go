@@ -56,7 +56,7 @@ func TestListShowsTheStateOfImporters(t *testing.T) {
 	}
 }
 
-func TestOldLeaderGetsNoReportOfAnImporter(t *testing.T) {
+func TestBatchCarriesReportsOfImporters(t *testing.T) {
 	importer := verdictOf("pay", "configset:shop/cart", readertable.Applying)
 	importer.Facts.Kind = "importer"
 	outbox := readertable.NewOutbox(1, 1<<20)
@@ -67,13 +67,13 @@ func TestOldLeaderGetsNoReportOfAnImporter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var released struct{ Reports []struct{ Name string } }
-	if err := json.Unmarshal(sent, &released); err != nil || len(released.Reports) != 1 {
-		t.Errorf("a leader of 0.11.0 reads %+v, %v; want only the report of web", released, err)
+	var received readertable.Batch
+	if err := json.Unmarshal(sent, &received); err != nil || len(received.Imports) != 1 {
+		t.Errorf("the leader reads %+v, %v; want one report in Imports", received, err)
 	}
 	table := readertable.NewTable(1<<20, tableStart)
-	table.Add(&batch, tableStart)
+	table.Add(&received, tableStart)
 	if rows, _ := table.Size(); rows != 2 {
-		t.Errorf("this leader has %d rows, want 2", rows)
+		t.Errorf("the leader has %d rows, want 2", rows)
 	}
 }

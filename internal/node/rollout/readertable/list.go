@@ -23,8 +23,7 @@ type Query struct {
 	Stable uint64
 	// Hidden lists the channels whose readers are left out, because the caller may not see them.
 	Hidden []string `json:",omitempty"`
-	// Summarize asks for Page.Summaries of these channels, in any namespaces. A leader of 0.6.0 ignores it and
-	// Hidden.
+	// Summarize asks for Page.Summaries of these channels, in any namespaces.
 	Summarize []ChannelRef `json:",omitempty"`
 
 	// State, unless empty, selects the readers in one state. It and the fields below narrow Page.Rows, but not

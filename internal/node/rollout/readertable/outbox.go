@@ -20,8 +20,7 @@ type Batch struct {
 	// From identifies the outbox, unless it is 0.
 	From    uint32
 	Reports []Report
-	// Imports has the reports of importers. A leader of 0.11.0 ignores this field. In Reports, it would take an
-	// importer for a script, and blame the candidate for its slowness.
+	// Imports has the reports of importers.
 	Imports []Report `json:",omitempty"`
 	// Lost lists the namespaces whose reports the node dropped.
 	Lost []string `json:",omitempty"`

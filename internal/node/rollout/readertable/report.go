@@ -41,7 +41,7 @@ type Report struct {
 	// Rollout is the ID of the rollout whose candidate (new release) the reader is given, or 0.
 	Rollout uint64 `json:",omitempty"`
 	Facts   Facts  `json:",omitzero"`
-	// Step is the rollout's step, and Stable is the channel's StableSince. Members of 0.3.0 omit them.
+	// Step is the rollout's step, and Stable is the channel's StableSince.
 	Step   uint8  `json:",omitempty"`
 	Stable uint64 `json:",omitempty"`
 	// Sent marks a report that the member makes by itself, when it ends a poll with a candidate.

@@ -6,9 +6,6 @@ import (
 )
 
 // This file counts the readers of many channels in one query, for a list of channels.
-//
-// It extends the existing query for readers, because a leader of 0.6.0 ignores unknown fields at once, whereas an
-// unknown kind of call is retried for 5 s.
 
 // maxRejections limits Summary.Rejections.
 const maxRejections = 3

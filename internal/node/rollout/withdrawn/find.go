@@ -165,7 +165,7 @@ func rolloutEnds(view *config.View, namespace string, channel *config.Channel) (
 		end.Kinds = slices.DeleteFunc(end.Kinds, func(kind string) bool { return !slices.Contains(kinds, kind) })
 		ends = append(ends, end)
 	}
-	// Fall back on the channel's record. History has no events at low feature levels, and may have been pruned.
+	// Fall back on the channel's record. History may lack the event, for example after pruning.
 	last := &channel.Rollout
 	reversed := last.State == config.RolloutWithdrawn || last.State == config.RolloutUndone
 	if reversed && len(ends) == 0 {

@@ -50,6 +50,13 @@ func (c *Call) generateRelease(
 	release.Name = releasename.Plain(channel, release.Revision)
 	made, err := c.MakeRelease(ctx, release)
 	if errors.Is(err, config.ErrReleaseExists) {
+		// A concurrent start may have made the same release.
+		for _, other := range c.gate.store.Current().Releases(release.Namespace) {
+			sameKeys := other.Revision == release.Revision && other.Prefix == release.Prefix
+			if other.Name == release.Name && sameKeys && other.Layers == release.Layers {
+				return other.Ref(), nil
+			}
+		}
 		release.Name = releasename.WithSuffix(channel, release.Revision)
 		made, err = c.MakeRelease(ctx, release)
 	}

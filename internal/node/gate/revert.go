@@ -42,7 +42,7 @@ func (c *Call) admitRevert(ctx context.Context, r config.Revert) (
 func (c *Call) revertNeeds(namespace string, keys []string) (needs []access.Need) {
 	readAll := access.Need{Right: access.Read, Namespace: namespace, Prefix: true}
 	writeAll := access.Need{Right: access.Write, Namespace: namespace, Prefix: true}
-	if len(keys) > config.MaxLargeTxnOperations && c.May(readAll) && c.May(writeAll) {
+	if len(keys) > config.MaxTxnOperations && c.May(readAll) && c.May(writeAll) {
 		return []access.Need{writeAll, readAll}
 	}
 	for _, key := range keys {

@@ -188,11 +188,11 @@ func txnNeeds(txn *config.Txn) (list []access.Need, err error) {
 		list = append(list, access.Need{Right: right, Namespace: txn.Namespace, Name: o.Key})
 	}
 	badKey := func(n access.Need) bool { return config.CheckKey(n.Name) != nil }
-	tooLong := max(len(txn.If), len(txn.Then)+len(txn.Else)) > config.MaxLargeTxnOperations
+	tooLong := max(len(txn.If), len(txn.Then)+len(txn.Else)) > config.MaxTxnOperations
 	if len(list) == 0 || tooLong || config.CheckNamespace(txn.Namespace) != nil || slices.ContainsFunc(list, badKey) {
 		// The store would refuse an invalid transaction later, but by then its names would be in the audit log.
-		// So validate it now. EncodeAt is called only for its error.
-		_, err = txn.EncodeAt(config.FeatureLevel)
+		// So validate it now. Encode is called only for its error.
+		_, err = txn.Encode()
 	}
 	// An empty transaction needs the write permission on its whole namespace.
 	if len(list) == 0 {

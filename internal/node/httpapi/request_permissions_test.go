@@ -12,8 +12,8 @@ func TestTxnNeedsEncodesOnlyForABadNameOrCount(t *testing.T) {
 	full := func() *config.Txn {
 		return &config.Txn{
 			Namespace: "pay",
-			If:        slices.Repeat([]config.Condition{{Key: "k"}}, config.MaxLargeTxnOperations),
-			Then:      slices.Repeat([]config.Operation{{Key: "k"}}, config.MaxLargeTxnOperations),
+			If:        slices.Repeat([]config.Condition{{Key: "k"}}, config.MaxTxnOperations),
+			Then:      slices.Repeat([]config.Operation{{Key: "k"}}, config.MaxTxnOperations),
 		}
 	}
 	if _, err := txnNeeds(full()); err != nil {

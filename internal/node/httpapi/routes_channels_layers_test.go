@@ -230,7 +230,7 @@ func TestLayersStartKeepsOtherReleases(t *testing.T) {
 		}
 	}
 	// All of these but five are a surplus of prod.
-	for len(e.store.Current().Releases("pay")) < config.ReleaseLimit(config.FeatureLevel) {
+	for len(e.store.Current().Releases("pay")) < config.MaxReleases {
 		makeRelease(fmt.Sprint("prod-r", e.store.Revision()))
 	}
 	e.set("staging/k", "second")

@@ -10,7 +10,7 @@ import (
 
 const (
 	// A preview lists keys until it has this many, or this many bytes of values.
-	maxPreviewKeys  = config.MaxLargeTxnOperations
+	maxPreviewKeys  = config.MaxTxnOperations
 	maxPreviewBytes = 2 * config.MaxValueBytes
 )
 

@@ -55,7 +55,7 @@ func TestStartAtRevisionReusesItsSuffixedRelease(t *testing.T) {
 
 func TestReleaseLimitNamesTheLargestUser(t *testing.T) {
 	e := newEnvironments(t)
-	made := config.ReleaseLimit(config.FeatureLevel) - len(e.store.Current().Releases("pay"))
+	made := config.MaxReleases - len(e.store.Current().Releases("pay"))
 	for i := range made {
 		e.ok(developer, jsonPut(fmt.Sprint("/v1/releases/pay/try-", i), `{"prefix":"staging/"}`))
 	}

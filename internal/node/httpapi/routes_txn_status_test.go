@@ -49,7 +49,7 @@ func txnErrorCases() (list []statusCase) {
 		jsonPost("/v1/rollback/Pay", `{"to":1}`))
 	add(400, "invalid_key", txnPost(`"then":[{"op":"get","key":""}]`))
 	add(400, "invalid_media_type", txnPost(`"then":[{"op":"put","key":"a","type":"text","text":""}]`))
-	add(400, "invalid_transaction", txnPost(`"then":[]`), txnPost(`"then":[`+op+strings.Repeat(`,`+op, 128)+`]`))
+	add(400, "invalid_transaction", txnPost(`"then":[]`), txnPost(`"then":[`+op+strings.Repeat(`,`+op, 1000)+`]`))
 	add(400, "invalid_operation", txnPost(`"then":[`+op+`,`+op+`]`))
 	add(400, "invalid_idempotency_key", jsonPost("/v1/txn", "{}", "Idempotency-Key:  "),
 		jsonPost("/v1/rollback/pay", "{}", "Idempotency-Key:  "))

@@ -65,7 +65,7 @@ func TestManyWatchesOfOnePrefix(t *testing.T) {
 		t.Fatalf(`the clients say %q, want "ready"`, lines.Text())
 	}
 	idle := memoryInUse() - before
-	var active uint64
+	var active int64
 	began, used := time.Now(), cpuTime(t)
 	for i := range *writesFlag {
 		a.put("db/url", fmt.Sprintf("%d %s", time.Now().UnixNano(), strings.Repeat("v", 1000)))
@@ -91,7 +91,7 @@ func TestManyWatchesOfOnePrefix(t *testing.T) {
 	if want := *watchersFlag * *writesFlag; report.Events != want {
 		t.Errorf("%d events came, want %d", report.Events, want)
 	}
-	n := uint64(*watchersFlag)
+	n := int64(*watchersFlag)
 	t.Logf("%d watches (%d of them slow), %d writes in %v: delivered to the fast after %v (p50), %v (p99), %v (most), to the slow %v (most)",
 		n, report.Slow, *writesFlag, writing.Round(time.Millisecond), micros(report.P50Micros),
 		micros(report.P99Micros), micros(report.MaxMicros), micros(report.SlowMaxMicro))
@@ -102,11 +102,11 @@ func TestManyWatchesOfOnePrefix(t *testing.T) {
 func micros(n int64) time.Duration { return time.Duration(n) * time.Microsecond }
 
 // memoryInUse returns the size of the heap and the stacks.
-func memoryInUse() uint64 {
+func memoryInUse() int64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	return m.HeapInuse + m.StackInuse
+	return int64(m.HeapInuse + m.StackInuse)
 }
 
 // cpuTime returns this process's CPU time, if the system reports it.

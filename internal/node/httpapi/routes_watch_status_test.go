@@ -91,7 +91,8 @@ func pastErrorCases() (list []statusCase) {
 	for i := range list {
 		list[i].retry = list[i].status == 504
 	}
-	for _, q := range get("/v1/kv/pay/a?revision=1", "/v1/keys/pay?revision=1", "/v1/diff/pay?from=1") {
+	// A key's last writes outlive pruning, so ask for a key that the revision didn't write.
+	for _, q := range get("/v1/kv/pay/b?revision=1", "/v1/keys/pay?revision=1", "/v1/diff/pay?from=1") {
 		list = append(list, statusCase{
 			name:    q.target + " of what is pruned",
 			request: q,

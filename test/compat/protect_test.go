@@ -17,7 +17,8 @@ import (
 // chartManifests has each kind of reference to a ConfigMap.
 const chartManifests = "internal/cli/protect/testdata/chart/templates/all.yaml"
 
-// Users commit the folder and run --check in CI, so a new version must accept an old folder.
+// Users commit the folder and run --check in CI, so a new version must accept an old folder. It must regenerate
+// one of any format, and keep its plugin.
 func TestProtectChecksReleasedFolder(t *testing.T) {
 	eachFixture(t, "protect", tier.CI, func(t *testing.T, dir string) {
 		manifests := filepath.Join(dir, "manifests.yaml")
@@ -27,7 +28,14 @@ func TestProtectChecksReleasedFolder(t *testing.T) {
 	}, func(t *testing.T, dir string) {
 		manifests := filepath.Join(dir, "manifests.yaml")
 		checkFolder := []string{"conclave", "protect", manifests, "--check", filepath.Join(dir, "conclave")}
-		mustRun(t, checkFolder...)
+		if strings.HasSuffix(t.Name(), "/0.5.0.zip") {
+			// The changelog tells users to regenerate this folder, whose resources lack newer fields.
+			if out, code := run(t, checkFolder...); code != 1 || !strings.Contains(out, "pipe them into: conclave protect") {
+				t.Errorf("--check: got exit code %d, want 1 and the command that regenerates the folder:\n%s", code, out)
+			}
+		} else {
+			mustRun(t, checkFolder...)
+		}
 
 		writeFile(t, manifests, strings.ReplaceAll(readFile(t, manifests), "web.files", "renamed"))
 		out, code := run(t, checkFolder...)

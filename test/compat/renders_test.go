@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -29,47 +28,22 @@ func TestReleasedRendersKeepTheirBytesAndETags(t *testing.T) {
 		writeFile(t, filepath.Join(dir, "writes.json"), compact(writes))
 		fill(startNode(t, t.TempDir()), dir).recordReads(dir, reads)
 	}, func(t *testing.T, dir string) {
-		// The recorded store uses the namespace pay itself.
-		for _, name := range []string{"writes.json", "reads.json"} {
-			writeFile(t, filepath.Join(dir, name), namespacePay.ReplaceAllString(readFile(t, dir, name), "$1/renders"))
-		}
-		n := fill(openLevel5(t), dir)
-		n.expectRecordedReads(dir, 300)
-		raiseToLevel6(n)
-		n.expectRecordedReads(dir, 300) // None of them has a kind that level 6 corrects.
-		n.expect(200, request{"PUT", "/v1/settings", asAdmin, `{"featureLevel":7}`})
-		n.expectRecordedReads(dir, 300)
+		fill(startNode(t, t.TempDir()), dir).expectRecordedReads(dir, 300)
 	})
 }
 
-var namespacePay = regexp.MustCompile(`(/v1/\w+)/pay`)
-
-// The recorded store has access rules, so its settings need the admin.
+// The recorded stores have access rules, so their settings need the admin.
 var asAdmin = headers{"Authorization": "Bearer " + adminToken}
 
-// openLevel5 opens a store that 0.3.0 began.
-func openLevel5(t *testing.T) *node {
-	dir, _ := unpack(t, filepath.Join("testdata", "stores", "level5-log.zip"))
+// Below level 6, a name without a value deleted its section.
+func TestRaisedStoreGetsCorrectedMerges(t *testing.T) {
+	dir, _ := unpack(t, filepath.Join(storesDir, "level5-log.zip"))
 	n := openStore(t, dir)
-	if level := object(n.expect(200, request{"GET", "/v1/settings", asAdmin, ""}).Document)["featureLevel"]; level != 5.0 {
-		t.Fatalf("the store is at level %v", level)
-	}
-	return n
-}
-
-func raiseToLevel6(n *node) {
-	n.expect(200, request{"PUT", "/v1/settings", asAdmin, `{"featureLevel":6}`})
-}
-
-func TestACorrectedRenderChangesWithTheLevel(t *testing.T) {
-	n := openLevel5(t)
 	n.expect(201, request{"PUT", "/v1/kv/renders/a.yaml", headers{"Content-Type": yamlType}, "db: {host: a}\n"})
 	n.expect(201, request{"PUT", "/v1/kv/renders/b.yaml", headers{"Content-Type": yamlType}, "db:\n"})
 	read := request{"GET", "/v1/render/renders?key=a.yaml&key=b.yaml&profile=prod&format=properties", nil, ""}
-	before := n.expect(200, read)
-	raiseToLevel6(n)
-	if after := n.expect(200, read); len(before.Bytes) > 0 || string(after.Bytes) != "db.host=a\n" {
-		t.Errorf("got %q at level 5 and %q at level 6", before.Bytes, after.Bytes)
+	if got, want := string(n.expect(200, read).Bytes), "db.host=a\n"; got != want {
+		t.Errorf("GET %s = %q, want %q", read.Path, got, want)
 	}
 }
 

@@ -107,10 +107,11 @@ func (s *scenario) correctMerges(namespace string) {
 // exceedOldLimits makes one channel and one release more than level 6 allows.
 func (s *scenario) exceedOldLimits(namespace string) {
 	s.write(201, "PUT", "/v1/kv/"+namespace+"/app/workers", "1")
-	for i := range config.MaxReleases + 1 {
+	const oldMaxReleases, oldMaxChannels = 100, 32
+	for i := range oldMaxReleases + 1 {
 		s.write(201, "PUT", fmt.Sprint("/v1/releases/", namespace, "/v", i), `{"prefix":"app/"}`)
 	}
-	for i := range config.MaxChannels + 1 {
+	for i := range oldMaxChannels + 1 {
 		s.channel(namespace, fmt.Sprint("c", i), `{"prefix":"app/"}`)
 	}
 	s.show(200, "/v1/channels/"+namespace, "/v1/releases/"+namespace)

@@ -1,10 +1,10 @@
 package compat
 
-import "github.com/conclave-dev/conclave/pkg/config"
+import "github.com/conclave-dev/conclave/internal/feature"
 
 // writeLevel8Scenario sets, keeps and removes layers, and returns the requests that show the result.
 func (n *node) writeLevel8Scenario(namespace string) []request {
-	if recorded.level < config.LayersLevel {
+	if recorded.level < feature.LayersLevel {
 		return nil
 	}
 	const startNow = `{"action":"start","now":true}`

@@ -4,19 +4,19 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/internal/feature"
 )
 
 // writeBeforeLevel9 gives a store releases that a later raise to level 9 makes share their versions.
 func (n *node) writeBeforeLevel9() {
-	if recorded.level >= config.RetentionLevel {
+	if recorded.level >= feature.RetentionLevel {
 		(&scenario{node: n}).shareVersions("filler-released")
 	}
 }
 
 // writeLevel9Scenario shares versions among releases, and returns the requests that show the result.
 func (n *node) writeLevel9Scenario(namespace string) []request {
-	if recorded.level < config.RetentionLevel {
+	if recorded.level < feature.RetentionLevel {
 		return nil
 	}
 	s := &scenario{node: n}
@@ -41,7 +41,7 @@ func (s *scenario) shareVersions(namespace string) {
 // requests that show the archive. It sets the history's size to 4 MiB and historyVersions to 2. settings holds the
 // other fields that the store's settings keep, each followed by a comma.
 func (n *node) writeArchiveScenario(namespace, settings string) []request {
-	if recorded.level < config.RetentionLevel {
+	if recorded.level < feature.RetentionLevel {
 		return nil
 	}
 	s := &scenario{node: n}

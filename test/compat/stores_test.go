@@ -50,7 +50,7 @@ func TestRecordedStoresOpenWhole(t *testing.T) {
 	}
 	runFixtures(t, fixtures, tier.CI, func(t *testing.T, fixture string) {
 		dir, want := unpack(t, fixture)
-		n := openStore(t, dir)
+		n := openWithoutRaise(t, dir)
 		if want.Purged != "" {
 			n.awaitRewrite(want.Purged)
 		}
@@ -67,13 +67,20 @@ func TestRecordedStoresOpenWhole(t *testing.T) {
 
 		n.snapshot()
 		n.stop(syscall.SIGTERM)
-		n = openStore(t, dir)
+		n = openWithoutRaise(t, dir)
 		for _, difference := range n.replay(want.Exchanges) {
 			t.Error("after a new snapshot and a restart:", difference)
 		}
 
+		raised := n.raisedAnswers(want.Exchanges)
+		n.stop(syscall.SIGTERM)
+		n = openStore(t, dir)
+		for _, difference := range n.replay(raised) {
+			t.Error("after the raise:", difference)
+		}
+
 		n.expect(200, request{"PUT", "/v1/kv/early/db/url", nil, `"changed"`})
-		if len(n.replay(want.Exchanges)) == 0 {
+		if len(n.replay(raised)) == 0 {
 			t.Error("the comparison missed a changed value")
 		}
 	})
@@ -91,6 +98,14 @@ func unpack(t *testing.T, fixture string) (dir string, r recording) {
 func openStore(t *testing.T, dir string) *node {
 	t.Helper()
 	return startNode(t, filepath.Join(dir, "data"), keyFlags(dir)...)
+}
+
+// openWithoutRaise is openStore with a node that leaves the store at its recorded feature level.
+func openWithoutRaise(t *testing.T, dir string) *node {
+	t.Helper()
+	return startNodeWith(t, nodeWithoutRaise(t), filepath.Join(dir, "data"), func(peer string) []string {
+		return append(singleMemberFlags(peer), keyFlags(dir)...)
+	})
 }
 
 // keyFlags returns the flags that pass a fixture's encryption key, or nil if it has none.

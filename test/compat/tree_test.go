@@ -66,3 +66,12 @@ func program(t *testing.T, name string) string {
 	}
 	return harness.Program(t, name)
 }
+
+// nodeWithoutRaise returns the path of a node that doesn't raise an older store to the lowest level that it serves.
+func nodeWithoutRaise(t *testing.T) string {
+	t.Helper()
+	if recorded.release != nil { // It opens only the fixtures that it has just written.
+		return program(t, "node")
+	}
+	return harness.NodeWithoutRaise(t)
+}

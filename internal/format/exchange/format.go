@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/conclave-dev/conclave/internal/format/flatfile"
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
@@ -86,14 +85,12 @@ func Read(r io.Reader, name string, format Format, prefix string, profiles ...st
 	}
 	s := newSource(prefix)
 	s.profiles = profiles
-	// Convert Java's traditional encoding first, because prepareText would refuse it.
-	if format == Properties || (format == Auto && formatByName(name, data) == Properties) {
-		if text, converted := flatfile.FromLatin1(data); converted {
-			data = text
-			s.note("not UTF-8, so read as ISO 8859-1 like Java", name)
-		}
+	isProperties := format == Properties || (format == Auto && formatByName(name, data) == Properties)
+	label := textfile.Label{IsProperties: isProperties}
+	if label.Encoding(data) == textfile.Latin1 {
+		s.note("not UTF-8, so read as ISO 8859-1 like Java", name)
 	}
-	text, err := prepareText(data, name, format)
+	text, err := prepareText(label, data, name, format)
 	if err != nil {
 		return nil, err
 	}
@@ -116,8 +113,8 @@ func Read(r io.Reader, name string, format Format, prefix string, profiles ...st
 
 // prepareText returns a file as detect and the parsers need it: UTF-8 with LF line ends, and with nothing at its start
 // that would hide its format.
-func prepareText(data []byte, name string, format Format) ([]byte, error) {
-	text, err := textfile.Decode(name, data)
+func prepareText(label textfile.Label, data []byte, name string, format Format) ([]byte, error) {
+	text, err := label.Decode(name, data)
 	if err != nil {
 		return nil, err
 	}

@@ -122,12 +122,11 @@ func readStatements(text string, format document.Format) (statements []*statemen
 			return nil
 		},
 	}
-	read, data := reader.Dotenv, []byte(text)
+	read := reader.Dotenv
 	if format == document.Properties {
 		read = reader.Properties
-		data, _ = flatfile.FromLatin1(data)
 	}
-	data, err := textfile.Decode("the file", data)
+	data, err := textfile.Decode("the file", []byte(text))
 	if err != nil {
 		return nil, err
 	}

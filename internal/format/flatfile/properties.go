@@ -3,7 +3,6 @@ package flatfile
 import (
 	"bytes"
 	"errors"
-	"unicode/utf8"
 
 	"github.com/magiconair/properties"
 )
@@ -110,23 +109,4 @@ func (r Reader) addProperty(line []byte, startLine int) error {
 		r.warn(startLine, `trailing white space stays in the value, as in Java; remove it, or write \u0020`)
 	}
 	return r.Assign(Assignment{Name: key, Value: value, Line: startLine})
-}
-
-// FromLatin1 converts ISO 8859-1, Java's traditional encoding, to UTF-8. It returns data
-// unchanged if it has signs of UTF-8, UTF-16 or a Windows code page.
-func FromLatin1(data []byte) (text []byte, converted bool) {
-	if utf8.Valid(data) {
-		return data, false
-	}
-	for i, b := range data {
-		_, size := utf8.DecodeRune(data[i:])
-		suggestsUTF8 := size > 1
-		suggestsUTF16 := b == 0
-		suggestsWindows := b >= 0x80 && b < 0xa0 // These are control characters in ISO 8859-1.
-		if suggestsUTF8 || suggestsUTF16 || suggestsWindows {
-			return data, false
-		}
-		text = utf8.AppendRune(text, rune(b))
-	}
-	return text, true
 }

@@ -25,10 +25,15 @@ func encodings(text string) [][]byte {
 
 func TestDecodeGivesTheCleanText(t *testing.T) {
 	const clean = "city=Zürich\n\nmood=😀\ufffd\n"
-	for _, mark := range []string{"", byteOrderMark, byteOrderMark + byteOrderMark} {
+	for _, mark := range []string{"", ByteOrderMark, ByteOrderMark + ByteOrderMark} {
 		for _, end := range []string{"\n", "\r\n", "\r", "\r\r\n"} {
-			for _, data := range encodings(mark + strings.ReplaceAll(clean, "\n", end)) {
-				if got, err := Decode("f", data); err != nil || string(got) != clean {
+			for i, data := range encodings(mark + strings.ReplaceAll(clean, "\n", end)) {
+				got, err := Decode("f", data)
+				if isWide := i > 0; isWide && mark == "" {
+					if !strings.Contains(fmt.Sprint(err), "without a byte order mark") {
+						t.Errorf("Decode(%q) = %q, %v; want an error that names the mark", data, got, err)
+					}
+				} else if err != nil || string(got) != clean {
 					t.Errorf("Decode(%q) = %q, %v", data, got, err)
 				}
 			}
@@ -45,12 +50,38 @@ func TestDecodeNamesLineAndCause(t *testing.T) {
 		"a\rb\r\xfc":                  "line 3",
 		"a=1\nb\x00=\x00":             "line 2: a NUL byte",
 		"a\x00bcdefg":                 "line 1: a NUL byte",
-		"\xff\xfe\n\x00a":             "line 2: the UTF-16 text ends inside",
+		"\xff\xfe\n\x00a":             "line 2: the UTF-16LE text ends inside",
 		"\xff\xfe\n\x00\x00\xd8a\x00": "line 2: invalid UTF-16",
 		"\x1f\x8b\x08":                "unpack",
 	} {
 		if _, err := Decode("f", []byte(data)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Decode(%q): %v, want %q", data, err, want)
+		}
+	}
+}
+
+func TestTextFollowsMarkThenCharset(t *testing.T) {
+	properties := Label{MediaType: "text/plain; charset=utf-8", IsProperties: true}
+	for _, c := range []struct {
+		label      Label
+		data, want string
+	}{
+		{Label{}, "a\x00", "a\x00"},
+		{Label{MediaType: "text/plain; charset=shift_jis"}, "\xff\xfe\xe9\x00", "é"},
+		{Label{MediaType: "text/plain; charset=shift_jis"}, "\x93\xfa", "日"},
+		{Label{MediaType: "application/json; charset=utf-16be"}, "\x001\x002", "12"},
+		{Label{MediaType: "text/plain; charset=iso-8859-1"}, "é", "é"},
+		{properties, "a=é", "a=é"},
+		{properties, "a=\xe9", "a=é"},
+		{properties, "a=\xdf\xbb\xe9", "a=ß»é"}, // The first two bytes happen to be UTF-8.
+	} {
+		data := []byte(c.data)
+		got, err := c.label.Text(data)
+		if err != nil || string(got) != c.want || c.label.LacksMark(data) {
+			t.Errorf("%+v: Text(%q) = %q, %v; want %q", c.label, data, got, err, c.want)
+		}
+		if again, err := c.label.Encoding(data).Encode(got); err != nil || !bytes.Equal(again, data) {
+			t.Errorf("%+v: Encode(%q) = %q, %v; want %q", c.label, got, again, err, data)
 		}
 	}
 }
@@ -67,10 +98,10 @@ func TestCheckNamesLineAndCause(t *testing.T) {
 		{json, "{\u00a0}", "U+00A0"},
 		{json, "[\n1\n", "line 2: invalid JSON: the text ends early"},
 		{json, "[{\"a\":1,\n\"a\":2}]", "line 2: a name appears twice"},
-		{json, byteOrderMark + "{}", "byte order mark"},
+		{json, ByteOrderMark + "{}", "byte order mark"},
 		{json, "\xff\xfe1\x00", "UTF-16"},
 		{json, strings.Repeat("[", 20_000), "depth"},
-		{yaml, byteOrderMark + "a: &x {b: 1}\nc: {<<: *x, b: 2}\n---\na: 1\n", "[]"},
+		{yaml, ByteOrderMark + "a: &x {b: 1}\nc: {<<: *x, b: 2}\n---\na: 1\n", "[]"},
 		{yaml, "a: 1\n---\nb: NO\n", "[]"},
 		{yaml, "a: 1\na: 2\n", "line 2: a name appears twice"},
 		{yaml, "a:\n\tb: 1\n", "line 2: invalid YAML: a tab"},
@@ -114,7 +145,7 @@ func FuzzDecode(f *testing.F) {
 		if err != nil || !utf8.Valid(text) || bytes.Contains(text, []byte("\r\n")) {
 			t.Fatalf("got %q, %v", text, err)
 		}
-		for _, saved := range encodings(byteOrderMark + string(text)) {
+		for _, saved := range encodings(ByteOrderMark + string(text)) {
 			if again, err := UTF8("f", saved); err != nil || !bytes.Equal(again, text) {
 				t.Fatalf("%q came back as %q, %v", text, again, err)
 			}

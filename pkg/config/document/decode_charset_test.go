@@ -57,10 +57,49 @@ func TestDecodeErrorsGiveTheLine(t *testing.T) {
 func TestValidationTakesOnePlainDocument(t *testing.T) {
 	for _, c := range [][3]string{
 		{"a\n---\nb", typeYAML, "more than one YAML"},
-		{"\ufeff1", typeJSON, "byte order mark"},
+		{"\xe9", typeJSON, "not UTF-8"},
 	} {
 		if got := describeViolations(t, compile(t, "true").Validate([]byte(c[0]), c[1])); !strings.Contains(got, c[2]) {
 			t.Errorf("%q: got %q, want %q", c[0], got, c[2])
+		}
+	}
+}
+
+func TestValidateReadsTextAsRenderDoes(t *testing.T) {
+	schema := compile(t, `{"const":"é"}`)
+	for value, mediaType := range map[string]string{
+		"\ufeff\"é\"":                        typeJSON,
+		"\xff\xfe\"\x00\xe9\x00\"\x00":       "application/octet-stream",
+		"\x00\"\x00\xe9\x00\"":               "text/plain; charset=utf-16be",
+		"\"\xe9\"":                           "text/plain; charset=iso-8859-1",
+		"\xff\xfe\"\x00\xe9\x00\"\x00\n\x00": typeYAML,
+	} {
+		if err := schema.Validate([]byte(value), document.TypeOf("a.json", mediaType)); err != nil {
+			t.Errorf("Validate(%q as %s) = %v, want nil", value, mediaType, err)
+		}
+	}
+	if err := schema.Validate([]byte("\xff\xfe\"\x00e\x00\"\x00"), typeJSON); !errors.Is(err, document.ErrSchema) {
+		t.Errorf("Validate of another string in UTF-16 = %v, want ErrSchema", err)
+	}
+}
+
+func TestCheckMarkRefusesOnlyUnmarkedWideFiles(t *testing.T) {
+	const wide = "a\x00=\x001\x00"
+	for _, c := range []struct {
+		key, mediaType, value string
+		isRefused             bool
+	}{
+		{".env", "text/plain; charset=utf-8", wide, true},
+		{"db", typeJSON, "\x00[\x00]", true},
+		{"a.properties", "", wide + "\xe9\x00", true},
+		{".env", "text/plain; charset=utf-16le", wide, false},
+		{".env", "", "\xff\xfe" + wide, false},
+		{"blob", "application/octet-stream", wide, false},
+		{"a.yaml", typeYAML, "\x00GITCRYPT\x00", false},
+	} {
+		err := document.CheckMark(document.Part{Key: c.key, MediaType: c.mediaType, Value: []byte(c.value)})
+		if errors.Is(err, document.ErrInvalid) != c.isRefused {
+			t.Errorf("CheckMark(%+v) = %v", c, err)
 		}
 	}
 }

@@ -33,6 +33,6 @@
 //	revert, summary  the work of the files of those names
 //	threeway         merges of three texts
 //	tree             files as trees that keep order, comments and lines
-//	plain            JSON and YAML as plain values; charsets
+//	plain            JSON and YAML as plain values
 //	docmodel         parts, formats, limits and errors
 package document

@@ -1,6 +1,8 @@
 package document
 
 import (
+	"strings"
+
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 )
@@ -8,12 +10,28 @@ import (
 // FileFormat returns the format in which RenderFile reads a source, or "" if it has no fields.
 func FileFormat(source Part) Format { return docmodel.FormatOf(source) }
 
+// LabelOf returns what decides the encoding of a value, besides its bytes. Its method Text returns the text that a
+// render reads.
+func LabelOf(value Part) textfile.Label { return docmodel.LabelOf(value) }
+
 // TypeOf returns the media type with which a key's value is parsed for schema validation. As in RenderFile, the
-// name decides unless the media type is JSON or YAML.
+// name decides unless the media type is JSON or YAML. A declared charset stays.
 func TypeOf(key, mediaType string) string {
 	format := docmodel.FormatByName(key)
-	if (format == JSON || format == YAML) && textfile.SyntaxOf(mediaType) == textfile.Other {
-		return format.MediaType()
+	if (format != JSON && format != YAML) || textfile.SyntaxOf(mediaType) != textfile.Other {
+		return mediaType
 	}
-	return mediaType
+	if _, parameters, found := strings.Cut(mediaType, ";"); found {
+		return format.MediaType() + ";" + parameters
+	}
+	return format.MediaType()
+}
+
+// CheckMark returns an InvalidError for a file of a known format that is UTF-16 or UTF-32 without a byte order mark
+// or a charset. No render could merge or convert such a file.
+func CheckMark(file Part) error {
+	if (textfile.Label{MediaType: file.MediaType}).LacksMark(file.Value) && FileFormat(file) != "" {
+		return invalid("media type", "key %s needs a charset: %s", quoteKey(file.Key), textfile.MissingMark)
+	}
+	return nil
 }

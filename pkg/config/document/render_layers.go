@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 )
 
 // MaxOverlays is the number of layers that may follow the base.
@@ -47,9 +46,9 @@ func isBlankYAML(part namedPart) bool {
 	if !IsYAML(part.MediaType) {
 		return false
 	}
-	text := part.Value
-	if from, encoded := plain.EncodingOf(text, part.MediaType); from != nil {
-		text, _ = plain.Transcode(from, encoded) // Invalid bytes count as content.
+	text, err := docmodel.LabelOf(part.Part).Text(part.Value)
+	if err != nil {
+		return false
 	}
 	for line := range bytes.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
 		if bytes.HasPrefix(line, []byte("---")) || bytes.HasPrefix(line, []byte("...")) {

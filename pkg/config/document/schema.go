@@ -119,6 +119,10 @@ func (w *Workspace) Validate(s *Schema, value []byte, mediaType string) error {
 	weight := min(int64(len(value)), maxValidatedBytes)
 	_ = validationSemaphore.Acquire(context.Background(), weight) // Acquire can't fail, because the context never ends.
 	defer validationSemaphore.Release(weight)
+	value, err := plain.ToUTF8(w, value, mediaType)
+	if err != nil {
+		return err
+	}
 	var document any
 	if err := w.Run(memoryToDecode(value, textfile.SyntaxOf(mediaType)), func() (err error) {
 		if document, err = plain.DecodeOne(value, mediaType); err != nil {

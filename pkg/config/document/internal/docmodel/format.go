@@ -34,6 +34,11 @@ func FormatOf(source Part) Format {
 	return FormatByName(source.Key)
 }
 
+// LabelOf returns what decides the encoding of a source, besides its bytes.
+func LabelOf(source Part) textfile.Label {
+	return textfile.Label{MediaType: source.MediaType, IsProperties: FormatOf(source) == Properties}
+}
+
 // IsFlat reports whether the format has one assignment for each field and no nesting, like properties and dotenv.
 func IsFlat(f Format) bool { return f.HasVariables() || f == Properties }
 

@@ -29,8 +29,7 @@ func DecodeText(text []byte, mediaType string) (any, error) {
 	return DecodeOne(text, mediaType)
 }
 
-// DecodeOne accepts exactly one document in UTF-8. Validation uses it, so that
-// members of all versions accept the same values.
+// DecodeOne accepts exactly one document in UTF-8, as a schema describes it.
 func DecodeOne(value []byte, mediaType string) (any, error) {
 	switch textfile.SyntaxOf(mediaType) {
 	case textfile.JSON:
@@ -46,7 +45,7 @@ func DecodeJSON(value []byte) (any, error) {
 	if err := checkUTF8(value); err != nil {
 		return nil, err
 	}
-	if bytes.HasPrefix(value, []byte(UTF8BOM)) {
+	if bytes.HasPrefix(value, []byte(textfile.ByteOrderMark)) {
 		return nil, docmodel.BadLine(1, "the JSON starts with a byte order mark; remove it")
 	}
 	d := &jsonDecoder{tokens: json.NewDecoder(bytes.NewReader(value))}

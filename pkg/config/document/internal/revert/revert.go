@@ -77,7 +77,7 @@ func checkMergeable(w docmodel.Runner, parts threeway.Versions[docmodel.Part], m
 		if err := errors.Join(ownErr, sharedErr); err != nil {
 			return err
 		}
-		mark := []byte(plain.UTF8BOM)
+		mark := []byte("\ufeff")
 		if !bytes.Equal(bytes.TrimPrefix(own, mark), bytes.TrimPrefix(shared, mark)) {
 			return errRevertCharset
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 )
 
@@ -34,10 +35,13 @@ func NewDirectoryWriter(name string) (Writer, error) {
 
 // Add writes a file. It fails for "a/b" after "a", since "a" cannot also be a directory.
 func (d *directoryWriter) Add(i Item) error {
-	if i.Key == typesFile {
+	if path.Base(i.Key) == typesFile {
 		return fmt.Errorf("key %q can't be a file here: the name is reserved; use --format lines", i.Key)
 	}
 	d.types.record(i)
+	if isLeftover(i.Key) {
+		d.types.set(i) // An import skips such a file, unless typesFile names it.
+	}
 	name := filepath.FromSlash(i.Key)
 	err := d.root.MkdirAll(filepath.Dir(name), 0o700)
 	if err == nil {

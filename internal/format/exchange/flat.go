@@ -26,7 +26,8 @@ func (s *Source) readProperties(text []byte, name string) error {
 	assign := reader.Assign
 	reader.Assign = func(a flatfile.Assignment) error {
 		if strings.Contains(a.Name, "/") {
-			s.note("render --format properties writes a dot for each slash in a name; to keep the slash, put the file whole and use render --key", a.Name)
+			return fmt.Errorf("%s:%d: the name %q has a slash, which a render as properties would turn into a dot; store the file whole with conclave put",
+				name, a.Line, shorten(a.Name))
 		}
 		return assign(a)
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 
 	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // Format is a file format for import or export.
@@ -78,6 +79,10 @@ func ReadPath(path string, format Format, prefix string, profiles ...string) (*S
 func Read(r io.Reader, name string, format Format, prefix string, profiles ...string) (*Source, error) {
 	if format != Auto && parsers[format] == nil {
 		return nil, fmt.Errorf("%s is not a %s; omit --format to detect its format", name, format)
+	}
+	// TOML may look like dotenv, but has types, which its keys would lose.
+	if (format == Auto || format == Nested) && document.FileFormat(document.Part{Key: name}) == document.TOML {
+		return nil, fmt.Errorf("%s is TOML, which import can't split into keys; store the file whole with conclave put, or import its directory", name)
 	}
 	data, err := readInput(r, name, format)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"strings"
 	"unicode/utf8"
 
@@ -57,9 +58,12 @@ type mediaTypes map[string]string
 
 // record stores an item's media type, unless GuessType would return it anyway.
 func (m *mediaTypes) record(i Item) {
-	if i.Type == GuessType(i.Key, i.Value) {
-		return
+	if i.Type != GuessType(i.Key, i.Value) {
+		m.set(i)
 	}
+}
+
+func (m *mediaTypes) set(i Item) {
 	if *m == nil {
 		*m = mediaTypes{}
 	}
@@ -74,14 +78,14 @@ func readTypes(text []byte, origin string) (types mediaTypes, err error) {
 	return types, nil
 }
 
-// readTypesFile reads a directory's typesFile, if it has one.
-func readTypesFile(root *os.Root, origin string) (mediaTypes, error) {
-	file, err := root.Open(typesFile)
+// readTypesFile reads a typesFile that open opens. It returns nil if there is none.
+func readTypesFile(open func(string) (*os.File, error), name, origin string) (mediaTypes, error) {
+	file, err := open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, err
+		return nil, unreadable(origin, err)
 	}
 	text, err := readAll(file, origin, maxInputBytes)
 	if err := errors.Join(err, file.Close()); err != nil {
@@ -91,4 +95,25 @@ func readTypesFile(root *os.Root, origin string) (mediaTypes, error) {
 		return nil, err
 	}
 	return readTypes(text, origin)
+}
+
+// inheritedTypes returns the media types for a directory within an export, which has its typesFile at its top.
+// dir is an absolute path. The result is never nil.
+func inheritedTypes(dir string) (mediaTypes, error) {
+	inherited := mediaTypes{}
+	prefix := ""
+	for ; filepath.Dir(dir) != dir; dir = filepath.Dir(dir) {
+		prefix = filepath.Base(dir) + "/" + prefix
+		name := filepath.Join(filepath.Dir(dir), typesFile)
+		types, err := readTypesFile(os.Open, name, name)
+		for key, mediaType := range types {
+			if rest, isBelow := strings.CutPrefix(key, prefix); isBelow {
+				inherited[rest] = mediaType
+			}
+		}
+		if types != nil || err != nil {
+			return inherited, err
+		}
+	}
+	return inherited, nil
 }

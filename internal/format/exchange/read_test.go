@@ -53,7 +53,8 @@ var samples = []struct {
 	{"etcd, no match", Auto, `{"header":{"revision":1}}`, pairs{}, ""},
 	{"etcd, no revision", Auto, `{"header":{"cluster_id":1}}`, pairs{}, ""},
 	{"etcd, empty header", Auto, `{"header":{}}`, pairs{}, ""},
-	{"null", Nested, "db:\n  password:", pairs{"db/password": "null"}, `key "db/password" is null`},
+	{"null", Nested, "db:\n  password:", pairs{"db/password": "null"}, `deletes the key of an earlier layer: "db/password"`},
+	{"zip", Nested, "a: 01234\nb: [08080]", pairs{"a": "01234", "b": `["08080"]`}, "leading zero"},
 	{"etcd, empty value", Etcd, `{"kvs":[{"key":"YQ=="}]}`, pairs{"a": ""}, ""},
 	{"configmap", Auto, "# c\n---\n" + configMapHead + "data:\n  null: |\n    é\n    b\n", pairs{"null": "é\nb\n"}, ""},
 	{"misindented", Auto, configMapHead + "data:\na: b\n", pairs{}, `unknown field "a" near line 4`},
@@ -133,6 +134,7 @@ func TestErrorsNamePlaceAndCauseButNoValue(t *testing.T) {
 		{Auto, "A=1\nB=hush\xe9", "line 2: byte 0xE9 is not UTF-8"},
 		{Auto, configMapHead + "data:\n  a: hush\n  a: b", `line 5: key "a" appears twice`},
 		{Auto, configMapHead + "data:\n\ta: hush", "line 4: invalid YAML: a tab"},
+		{Properties, "a=1\nopus/48000=hush", `f:2: the name "opus/48000" has a slash`},
 		{Properties, "\n=hush", "f:2: the key is missing"},
 		{Properties, `a=C:\users\hush`, `f:1: \u needs four`},
 		{Properties, `a=hush\uD800`, "surrogate"},
@@ -153,6 +155,15 @@ func TestErrorsNamePlaceAndCauseButNoValue(t *testing.T) {
 		_, err := Read(strings.NewReader(c.text), "f", c.format, "")
 		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "hush") {
 			t.Errorf("%.80q: got %v, want %s", c.text, err, c.want)
+		}
+	}
+}
+
+func TestReadRefusesToSplitTOML(t *testing.T) {
+	for _, format := range []Format{Auto, Nested} {
+		_, err := Read(strings.NewReader("port = 8080\n"), "app.toml", format, "")
+		if !strings.Contains(fmt.Sprint(err), "is TOML") {
+			t.Errorf("Read of TOML as %s = %v, want a refusal", format, err)
 		}
 	}
 }

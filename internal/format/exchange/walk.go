@@ -24,6 +24,14 @@ const volumeLink = "..data"
 // ..2024_01_02_03_04_05.6.
 var volumeInternal = regexp.MustCompile(`^\.\.(data|data_tmp|\d[\d_.]*)$`)
 
+// leftoverName matches the files that macOS, Windows and KDE add to a folder, and the backups, swap files and locks
+// of Vim, Emacs, Kate and office programs.
+var leftoverName = regexp.MustCompile(`(?i)^(\.DS_Store|\._.+|(eh)?thumbs\.db|desktop\.ini|.+:Zone\.Identifier|\.directory|` +
+	`.+~|\..+\.(sw[m-p]|kate-swp)|#.+#|\.#.+|\.~lock\..+#|~\$.+)$`)
+
+// isLeftover reports whether a key is named like a file that an editor or an operating system leaves behind.
+func isLeftover(key string) bool { return leftoverName.MatchString(path.Base(key)) }
+
 // walker reads a directory tree. Its paths use slashes and are relative to the root.
 type walker struct {
 	source *Source
@@ -47,7 +55,7 @@ func (s *Source) readDirectory(name string) (err error) {
 	if w.absolute, err = realPath(name); err != nil {
 		return err
 	}
-	if w.types, err = readTypesFile(w.root, filepath.Join(name, typesFile)); err != nil {
+	if w.types, err = inheritedTypes(w.absolute); err != nil {
 		return err
 	}
 	return w.readDir(".", "")
@@ -89,15 +97,25 @@ func (w *walker) readDir(dir, key string) error {
 	if err != nil {
 		return unreadable(origin, err)
 	}
+	// Any directory may be the top of an export.
+	types, err := readTypesFile(w.root.Open, path.Join(dir, typesFile), filepath.Join(origin, typesFile))
+	if err != nil {
+		return err
+	}
+	for name, mediaType := range types {
+		w.types[path.Join(key, name)] = mediaType
+	}
 	for _, entry := range entries {
 		file, child := path.Join(dir, entry.Name()), path.Join(key, entry.Name())
 		switch {
-		case child == typesFile:
+		case entry.Name() == typesFile:
 			// It holds the media types, and is not a key.
 		case w.isVersionControl(file):
 			w.source.note("skipped version control data", child)
 		case version != "" && volumeInternal.MatchString(entry.Name()):
 			w.source.note("skipped the internal files of a Kubernetes volume", child)
+		case !entry.IsDir() && isLeftover(child) && w.types[child] == "":
+			w.source.note("skipped what an editor or the operating system left behind", child)
 		default:
 			if err := w.readEntry(file, child, entry.Type()); err != nil {
 				return err

@@ -1,6 +1,7 @@
 package exchange
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -78,5 +79,38 @@ func TestDirectoryRefusesUnsafeLinks(t *testing.T) {
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
+	}
+}
+
+func TestReadPathKeepsTypesOfAnExportAtAnyDepth(t *testing.T) {
+	repo := t.TempDir()
+	writer, err := NewDirectoryWriter(filepath.Join(repo, "shop"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	port := Item{Key: "base/db/port", Value: []byte("80"), Type: jsonType}
+	backup := Item{Key: "base/db/port~", Value: []byte("80"), Type: plainText} // It only looks like a leftover.
+	if err := errors.Join(writer.Add(port), writer.Add(backup), writer.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for dir, key := range map[string]string{
+		"": "shop/base/db/port", "shop": "base/db/port", "shop/base": "db/port", "shop/base/db": "port",
+	} {
+		s, err := ReadPath(filepath.Join(repo, dir), Auto, "")
+		if err != nil || len(s.Items) != 2 || s.Items[0].Key != key || s.Items[0].Type != jsonType {
+			t.Errorf("ReadPath(%q) = %+v, %v; want two keys, and %s as JSON", dir, s, err, key)
+		}
+	}
+}
+
+func TestReadPathSkipsLeftovers(t *testing.T) {
+	want := pairs{".env": "", "_a": "", "a.swp": "", "a#": "", "a.bak": "", "b~/c": ""}
+	files := maps.Clone(want)
+	for name := range strings.FieldsSeq(".DS_Store sub/._a Thumbs.db desktop.ini a~ .a.swp #a# .#a a:Zone.Identifier") {
+		files[name] = ""
+	}
+	s, err := ReadPath(tree(t, files), Auto, "")
+	if err != nil || !maps.Equal(s.pairs(), want) || len(s.Notes) != 1 {
+		t.Errorf("ReadPath = %+v, %v; want the keys %q and a note", s, err, want)
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"text/template"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/conclave-dev/conclave/internal/format/yamlscalar"
 )
 
 // indentMax limits the width of indent.
@@ -242,11 +244,42 @@ func toYAML(value any) (string, error) {
 	var out strings.Builder
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
-	if err := encoder.Encode(value); err != nil {
+	if err := encoder.Encode(withQuotes(value)); err != nil {
 		return "", err
 	}
 	err := encoder.Close()
 	return strings.TrimSuffix(out.String(), "\n"), err
+}
+
+// withQuotes returns a copy of a value that quotes each string which some parser of YAML would misread.
+func withQuotes(value any) any {
+	switch v := value.(type) {
+	case string:
+		if yamlscalar.NeedsQuotes(v) {
+			return quotedString(v)
+		}
+	case map[string]any:
+		object := make(map[any]any, len(v))
+		for name, member := range v {
+			object[withQuotes(name)] = withQuotes(member)
+		}
+		return object
+	case []any:
+		list := make([]any, len(v))
+		for i, item := range v {
+			list[i] = withQuotes(item)
+		}
+		return list
+	}
+	return value
+}
+
+// quotedString is a string that YAML writes in double quotes.
+type quotedString string
+
+// MarshalYAML implements yaml.Marshaler.
+func (s quotedString) MarshalYAML() (any, error) {
+	return &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: string(s)}, nil
 }
 
 // null is JSON's null. It is false in a condition. A nil stands for a missing value.
@@ -283,5 +316,5 @@ func (d decimal) MarshalJSON() ([]byte, error) { return []byte(d.String()), nil 
 
 // MarshalYAML implements yaml.Marshaler.
 func (d decimal) MarshalYAML() (any, error) {
-	return &yaml.Node{Kind: yaml.ScalarNode, Value: d.String()}, nil
+	return &yaml.Node{Kind: yaml.ScalarNode, Value: yamlscalar.Number(d.String())}, nil
 }

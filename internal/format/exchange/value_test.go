@@ -27,8 +27,7 @@ func TestAmbiguityWarningMatchesDecoder(t *testing.T) {
 	for scalar := range strings.FieldsSeq("yes NO 0755 089 0o17 0b11 -0x1F 1_000 1_0.5 22:22 1e3 2024-01-31") {
 		value, err := document.Decode([]byte(scalar), yamlType)
 		_, reading, found := strings.Cut(fmt.Sprint(textfile.AmbiguousScalars([]byte(scalar))), "Conclave reads it as ")
-		if err != nil || !found || (value == scalar) != strings.HasPrefix(reading, "a string") ||
-			(scalar == "0755" && !strings.Contains(reading, fmt.Sprint("becomes ", value))) {
+		if err != nil || !found || (value == scalar) != strings.HasPrefix(reading, "a string") {
 			t.Errorf("%s is %#v (%v), but the warning says %q", scalar, value, err, reading)
 		}
 	}

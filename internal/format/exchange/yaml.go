@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/conclave-dev/conclave/internal/format/yamlscalar"
 )
 
 // JSONToYAML converts JSON to YAML and keeps the order of fields.
@@ -49,12 +51,9 @@ func escapeForYAML(text []byte) []byte {
 // complete lines of printable ASCII, none empty or with a trailing space, and the first not indented.
 var plainLines = regexp.MustCompile(`^[!-~]([ -~]*[!-~])?\n([ -~]*[!-~]\n)+$`)
 
-// yaml11Bool matches the booleans that only YAML 1.1 has. Kubernetes reads YAML 1.1.
-var yaml11Bool = regexp.MustCompile(`(?i)^(y|n|yes|no|on|off)$`)
-
 // useBlockStyle changes a tree that was parsed from JSON so that it encodes as ordinary, indented YAML. Style 0
 // lets the encoder choose, which drops the brackets and needless quotes. Empty collections stay {} and [].
-// Strings keep their quotes if YAML 1.1 would read a boolean, or if they aren't printable ASCII.
+// Strings keep their quotes if a parser would read another type, or if they aren't printable ASCII.
 func useBlockStyle(node *yaml.Node) {
 	switch {
 	case node.Kind != yaml.ScalarNode:
@@ -63,9 +62,11 @@ func useBlockStyle(node *yaml.Node) {
 		}
 	case plainLines.MatchString(node.Value):
 		node.Style = yaml.LiteralStyle
-	case node.Tag == "!!str" && !yaml11Bool.MatchString(node.Value) &&
+	case node.Style == 0: // Only a string of JSON has quotes.
+		node.Value = yamlscalar.Number(node.Value)
+	case !yamlscalar.NeedsQuotes(node.Value) &&
 		!strings.ContainsFunc(node.Value, func(r rune) bool { return r < ' ' || r > '~' }):
-		node.Style = 0 // the encoder quotes numbers and the like
+		node.Style = 0 // The encoder adds the quotes that the syntax needs.
 	}
 	for _, child := range node.Content {
 		useBlockStyle(child)

@@ -97,7 +97,7 @@ func (f *nestedFile) wantedRoots(patch *node) ([]*node, error) {
 			return nil, c.wrap(errors.New("has a null in a list, and TOML has no null"))
 		}
 		if f.format == document.YAML {
-			respellExponents(c.value)
+			respellNumbers(c.value)
 		}
 		root, changes, err := f.resolve(c, defaultRoot)
 		if err != nil {

@@ -5,35 +5,24 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/conclave-dev/conclave/internal/format/yamlscalar"
 )
 
 // This file edits indented YAML, and writes YAML values.
 
-var (
-	// yamlPlainString matches words, paths and quantities such as 30s. Unless they match yamlKeyword, all
-	// parsers read them as strings, in blocks and between braces.
-	yamlPlainString = regexp.MustCompile(`^(?:[\pL/](?: ?[\pL\pN_./@+=-])*|[1-9][0-9]*[A-Za-z]+)$`)
-	yamlKeyword     = regexp.MustCompile(`(?i)^(?:y|n|yes|no|on|off|true|false|null|inf|nan|e[-+]?[0-9]+)$`)
-	// exponentNumber captures the integer part, the fraction, and the exponent's letter, sign and digits.
-	exponentNumber = regexp.MustCompile(`^(-?[0-9]+)(\.[0-9]+)?([eE])([-+]?)([0-9]+)$`)
-)
+// yamlPlainString matches words, paths and quantities such as 30s, whose syntax needs no quotes in blocks or between
+// braces.
+var yamlPlainString = regexp.MustCompile(`^(?:[\pL/](?: ?[\pL\pN_./@+=-])*|[1-9][0-9]*[A-Za-z]+)$`)
 
-// respellExponents rewrites numbers such as 1e3, which YAML 1.1 reads as strings, as 1.0e+3.
-func respellExponents(n *node) {
+// respellNumbers gives the numbers of a patch the spelling that YAML needs.
+func respellNumbers(n *node) {
 	for _, e := range n.entries {
-		respellExponents(e.value)
+		respellNumbers(e.value)
 	}
-	parts := exponentNumber.FindStringSubmatch(n.text)
-	if n.kind != kindLiteral || parts == nil {
-		return
+	if n.kind == kindLiteral {
+		n.text = yamlscalar.Number(n.text)
 	}
-	if parts[2] == "" {
-		parts[2] = ".0"
-	}
-	if parts[4] == "" {
-		parts[4] = "+"
-	}
-	n.text = strings.Join(parts[1:], "")
 }
 
 // indentOf returns spaces up to the column of an entry in an indented collection.
@@ -219,7 +208,7 @@ func formatYAMLFlow(n *node, quote string) string {
 func formatYAMLString(text, quote string) string {
 	needsEscapes := strings.ContainsFunc(text, func(r rune) bool { return !strconv.IsPrint(r) })
 	switch {
-	case quote == "" && yamlPlainString.MatchString(text) && !yamlKeyword.MatchString(text):
+	case quote == "" && yamlPlainString.MatchString(text) && !yamlscalar.NeedsQuotes(text):
 		return text
 	case quote == "'" && !needsEscapes:
 		return "'" + strings.ReplaceAll(text, "'", "''") + "'"

@@ -11,7 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/internal/format/yamlscalar"
 )
 
 // This file builds the tree of a YAML text. The library reports only where a node starts, so the ends are found here.
@@ -111,7 +111,7 @@ func (p *yamlParser) fillScalar(n *node, y *yaml.Node, after int) {
 	switch tag := y.ShortTag(); {
 	case tag == "!!null":
 		n.kind, n.text = kindNull, ""
-	case y.Style == 0 && textfile.IsAmbiguous(y.Value):
+	case y.Style == 0 && yamlscalar.IsAmbiguous(y.Value):
 		n.kind = kindAmbiguous
 	case tag == "!!int", tag == "!!float", tag == "!!bool":
 		n.kind = kindLiteral

@@ -10,7 +10,6 @@ import (
 )
 
 var (
-	springFile   = regexp.MustCompile(`(^|/)(application|bootstrap)(-[^/]+)?\.\w+$`)
 	springField  = regexp.MustCompile(`^/?spring[./]`)
 	quarkusField = regexp.MustCompile(`^/?(quarkus[./]|%)`)
 	dotnetFile   = regexp.MustCompile(`(?i)(^|/)appsettings[^/]*\.json$`)
@@ -28,7 +27,7 @@ func spellingRuleOf(key string, fields []ExplainedField) spellingRule {
 	format := document.FileFormat(document.Part{Key: key})
 	isSpringField := func(field ExplainedField) bool { return springField.MatchString(field.Field) }
 	isQuarkusField := func(field ExplainedField) bool { return quarkusField.MatchString(field.Field) }
-	looksLikeSpring := springFile.MatchString(key) || slices.ContainsFunc(fields, isSpringField)
+	looksLikeSpring := springboot.IsFileName(key) || slices.ContainsFunc(fields, isSpringField)
 	switch {
 	case slices.ContainsFunc(fields, isQuarkusField): // Quarkus has Spring Boot's file names, but not its spellings.
 	case looksLikeSpring && (format == document.YAML || format == document.Properties):

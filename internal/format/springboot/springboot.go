@@ -1,6 +1,9 @@
 package springboot
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
 
 // The properties with which Spring Boot selects documents. Versions before 2.4 use LegacyOnProfile.
 const (
@@ -33,3 +36,8 @@ var relaxations = strings.NewReplacer("__", ".", ".[", ".", "[", ".", ":", ".", 
 // RelaxedName normalizes a flat name, so that all spellings of a setting become equal, such as db.maxPool and
 // db.max-pool. Spring Boot calls this relaxed binding.
 func RelaxedName(name string) string { return relaxations.Replace(strings.ToLower(name)) }
+
+var fileName = regexp.MustCompile(`(^|/)(application|bootstrap)(-[^/]+)?\.\w+$`)
+
+// IsFileName reports whether a key is named like one of Spring Boot's files, such as base/application-prod.yaml.
+func IsFileName(key string) bool { return fileName.MatchString(key) }

@@ -36,8 +36,8 @@ func IsYAML(mediaType string) bool { return textfile.SyntaxOf(mediaType) == text
 // json.Number, []any and map[string]any. Numbers keep all their digits. Its
 // error is a *DecodeError.
 //
-// Like Render, it honours a byte order mark or declared charset, and returns
-// several YAML documents as a list.
+// Like a render as JSON, it honours a byte order mark or declared charset, keeps the digits of 01234 as a string, and
+// returns several YAML documents as a list.
 func Decode(value []byte, mediaType string) (any, error) {
 	text, err := plain.ToUTF8(new(Workspace), value, mediaType)
 	if err != nil {

@@ -45,6 +45,80 @@ func TestRenderFileMergesAsTheReaderWould(t *testing.T) {
 	}
 }
 
+func TestRenderFileOverridesOtherSpellings(t *testing.T) {
+	for _, c := range []struct {
+		name, base, overlay, want string
+		warns                     bool
+	}{
+		{"application.yaml", "db: {host: a}\ndb.pool: 8", "db: {pool: 32}", "db:\n  host: a\n  pool: 32\ndb.pool: 32\n", false},
+		{"application.yaml", "max-size: 1", "maxSize: 2", "max-size: 2\nmaxSize: 2\n", false},
+		{"a.yaml", "spring.x: 1\nmax-size: 1", "maxSize: 2", "spring.x: 1\nmax-size: 2\nmaxSize: 2\n", false},
+		{"application.properties", "max-size=1", "maxSize=2", "max-size=2\nmaxSize=2\n", false},
+		{"a.yaml", "db: {pool: 8}", "db.pool: 32", "db:\n  pool: 32\ndb.pool: 32\n", false},
+		{"a.yaml", "h[0]: a\nh[1]: b", "h: [c]", "h: [c]\n", false},
+		{"a.yaml", "h[0]: a\nh[1]: b", "h: []", "h: []\n", false},
+		{"appsettings.json", `{"Db":{"Pool":8}}`, `{"db:pool":32}`, "{\n  \"Db\": {\n    \"Pool\": 32\n  }\n}\n", false},
+		// To other readers, these are two fields.
+		{"a.yaml", "http_proxy: a", "HTTP_PROXY: b", "http_proxy: a\nHTTP_PROXY: b\n", true},
+		{"values.yaml", "a.b: 1", "a: {b: 2}", "a.b: 1\na:\n  b: 2\n", true},
+	} {
+		got, err := renderFile(files(c.name, c.base, "prod/"+c.name, c.overlay), fileOptions{})
+		if err != nil || string(got.Bytes) != c.want || (got.Warnings != nil) != c.warns {
+			t.Errorf("%s with %s: got %q, %q, %v; want %q", c.base, c.overlay, got.Bytes, got.Warnings, err, c.want)
+		}
+	}
+}
+
+func TestRenderFileMergesEveryDotenvFile(t *testing.T) {
+	for want, names := range map[string]string{
+		"A=2\nB=1\n": ".env .env.eu .env-app .env_prod .flaskenv app.env app.env.example env.sample app.env-prod",
+		"A=2":        ".envrc app.env.js environment spring.env.name",
+	} {
+		for name := range strings.FieldsSeq(names) {
+			got, err := renderFile(files(name, "A=1\nB=1", "prod/"+name, "A=2"), fileOptions{})
+			if err != nil || string(got.Bytes) != want {
+				t.Errorf("%s: got %q, %v; want %q", name, got.Bytes, err, want)
+			}
+		}
+	}
+}
+
+func TestConversionsKeepNumbers(t *testing.T) {
+	const zips = "a: [01234, 08080, 7, 0o17, !!int 017]"
+	for _, c := range []struct {
+		source document.Part
+		format document.Format
+		want   string
+	}{
+		{files("a.yaml", zips)[0], document.JSON, `["01234","08080",7,15,15]`},
+		{files("a.yaml", "a: 01234")[0], document.TOML, `a="01234"`},
+		{files("a.json", `{"a":1e-05}`)[0], document.YAML, "a:1.0e-05"},
+		{files("a.toml", "a = 1e3")[0], document.YAML, "a:1.0e+3"},
+	} {
+		file, err := renderFile([]document.Part{c.source}, fileOptions{Format: c.format})
+		if got := strings.Join(strings.Fields(string(file.Bytes)), ""); err != nil || !strings.Contains(got, c.want) {
+			t.Errorf("%s as %s: got %q, %v; want %s", c.source.Value, c.format, file.Bytes, err, c.want)
+		}
+	}
+	for _, c := range []struct {
+		mediaType, value string
+		format           document.Format
+		want             string
+	}{
+		{typeYAML, "01234", document.JSON, `{"a":"01234"}`},
+		{typeJSON, "1e-05", document.YAML, "a: 1.0e-05"},
+		{typeJSON, "null", document.Env, "A=''"},
+		{typeYAML, "~\n", document.Properties, "a="},
+		{"text/plain", "null", document.Env, "A='null'"},
+	} {
+		key := document.Part{Key: "a", MediaType: c.mediaType, Value: []byte(c.value)}
+		got, err := new(document.Workspace).Render([]document.Part{key}, document.RenderOptions{Format: c.format})
+		if err != nil || string(got) != c.want+"\n" {
+			t.Errorf("the key %s as %s: got %q, %v; want %s", c.value, c.format, got, err, c.want)
+		}
+	}
+}
+
 func TestRenderTreeKeepsUnconditionalDocuments(t *testing.T) {
 	got, err := new(document.Workspace).RenderTree(layersOf("0/routes.yaml yaml name: first\n---\nname: second"),
 		fileOptions{Profile: "dev"})

@@ -196,7 +196,7 @@ func TestFileWarnings(t *testing.T) {
 	for want, sources := range map[string][]document.Part{
 		`key "b/x.conf" replaces the earlier sources whole`:     files("a/x.conf", "1", "b/x.conf", "2"),
 		`key "b.env" line 1: the variable matches no field`:     files("a.yaml", "db: {host: a}", "b.env", "DB_USER=b"),
-		`key "b.yaml" line 1: another source spells this field`: files("a.yaml", "c: {}\na.b: 1", "b.yaml", "a: {b: 2}"),
+		`key "b.yaml" line 1: another source spells this field`: files("a.yaml", "c: {}\na.B: 1", "b.yaml", "a: {b: 2}"),
 		`key "b.yaml" line 1: another source writes this list`:  files("a.yaml", "l: [a, b]", "b.yaml", "l[0]: z"),
 	} {
 		if got, err := renderFile(sources, fileOptions{}); err != nil || len(got.Warnings) != 1 ||
@@ -207,15 +207,10 @@ func TestFileWarnings(t *testing.T) {
 }
 
 func TestFileWarnsOfItemsBesideEmptyList(t *testing.T) {
-	for i, sources := range [][]document.Part{
-		files("a.yaml", "hosts[0]: a\nhosts[1]: b", "b.yaml", "hosts: []"),
-		files("a.yaml", "hosts: []", "b.yaml", "hosts[0]: c"),
-	} {
-		const want = `key "b.yaml" line 1: another source writes this list`
-		got, err := renderFile(sources, fileOptions{})
-		if err != nil || len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0], want) {
-			t.Errorf("case %d: got %q, %v; want the warning %q", i, got.Warnings, err, want)
-		}
+	const want = `key "b.yaml" line 1: another source writes this list`
+	got, err := renderFile(files("a.yaml", "hosts: []", "b.yaml", "hosts[0]: c"), fileOptions{})
+	if err != nil || len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0], want) {
+		t.Errorf("got %q, %v; want the warning %q", got.Warnings, err, want)
 	}
 }
 
@@ -235,12 +230,13 @@ func TestRendersWithoutKeyWarnWhereTheyChangeMeaning(t *testing.T) {
 		{layersOf("0/a yaml a: 1\n---\nb: 2", "1/a yaml c: 3"), document.JSON, `key "0/a" has several YAML documents`},
 		{layersOf("0/é text \xff", "0/ü text \xff"), document.YAML, `key "0/\u00e9" (and 1 more) is binary`},
 		{layersOf("0/a.yaml yaml b: 1\na: 2"), document.YAML, `key "0/a.yaml" has fields that this render sorts`},
-		{layersOf("0/a yaml mode: 0755"), document.JSON, `key "0/a" has a number such as 0755`},
+		{layersOf("0/a yaml mode: 0755"), document.YAML, `key "0/a" has a number such as 0755`},
+		{layersOf("0/a yaml mode: 0755"), document.JSON, `key "0/a" line 1: YAML readers disagree`},
 		{layersOf("0/a.yaml yaml a: 1"), document.Env, `key "0/a.yaml" is a file that becomes one value`},
 		{layersOf("0/a.toml text a=1", "1/a.toml text b=1"), document.JSON,
 			`key "1/a.toml" replaces an earlier layer's file whole`},
 		{layersOf("0/a json [1]"), document.Properties, `key "0/a" is a list`},
-		{layersOf("0/a json null"), document.Env, `key "0/a" is null`},
+		{layersOf("0/a json null"), document.Env, ""},
 		{layersOf("0/a.[/x] text 1"), document.Properties, `key "0/a.[/x]" has a slash in brackets`},
 		{layersOf("0/a yaml b: 1\na: 2", "0/spring.env text prod", `0/db.json json {"b":1}`, "1/c json null"),
 			document.Env, ""},

@@ -6,9 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/internal/format/yamlscalar"
 	"github.com/conclave-dev/conclave/internal/remedy"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
 )
 
@@ -36,18 +35,21 @@ func (w *warnings) addAt(key string, line int, cause string) {
 	w.add(key, remedy.AtLine(line, cause))
 }
 
-// checkAmbiguousScalars warns of YAML scalars whose type or value depends on the parser. A conversion to JSON or
-// TOML has to pick one interpretation.
-func (f *fileMerge) checkAmbiguousScalars(n *tree.Node) {
+// convertAmbiguousScalars warns of YAML scalars whose type or value depends on the parser. A conversion to JSON or
+// TOML has to pick one interpretation. For a number such as 01234, that is a string with all its digits.
+func (f *fileMerge) convertAmbiguousScalars(n *tree.Node) {
 	// Style 0 means that the scalar has no quotes and no tag.
 	isPlainYAML := n.From.Format == YAML && n.Style == 0
 	// A number's text is its normalized form: the spelling 0755 has the text 493.
-	isRespelled := n.Kind == tree.KindNumber && n.Spelling != n.Text && textfile.IsAmbiguous(n.Spelling)
-	if isPlainYAML && (isRespelled || plain.OnlyYAML11.MatchString(n.Spelling)) {
+	isRespelled := n.Kind == tree.KindNumber && n.Spelling != n.Text && yamlscalar.IsAmbiguous(n.Spelling)
+	if isPlainYAML && (isRespelled || yamlscalar.IsOnlyYAML11(n.Spelling)) {
 		f.warn(n, warnAmbiguousScalar)
 	}
+	if isPlainYAML && isRespelled && !f.options.OctalNumbers && yamlscalar.IsZeroPadded(n.Spelling) {
+		n.Kind, n.Text = tree.KindString, n.Spelling
+	}
 	for child := range n.LiveChildren() {
-		f.checkAmbiguousScalars(child)
+		f.convertAmbiguousScalars(child)
 	}
 }
 

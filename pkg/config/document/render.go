@@ -226,7 +226,7 @@ func cutPrefix(entries []Part, prefix string, total *int) ([]namedPart, error) {
 
 // nest builds nested objects from the entries, with one level for each segment of a name. It adds the number of
 // decoded nodes to *nodes.
-func (w *Workspace) nest(entries []namedPart, nodes *int, warns *warnings) (map[string]any, error) {
+func (w *Workspace) nest(entries []namedPart, format Format, nodes *int, warns *warnings) (map[string]any, error) {
 	tree := keyTree{root: map[string]any{}, keyOf: map[string]string{}, isFolder: map[string]bool{}}
 	for _, e := range entries {
 		var value any
@@ -234,7 +234,7 @@ func (w *Workspace) nest(entries []namedPart, nodes *int, warns *warnings) (map[
 		segments := int64(1 + strings.Count(e.name, "/"))
 		size := memoryToDecode(e.Value, valueSyntax) + segments*(docmodel.ObjectBytes+docmodel.ItemBytes)
 		if err := w.Run(size, func() (err error) {
-			value, err = decodePart(e.Part, valueSyntax, warns)
+			value, err = decodePart(e.Part, valueSyntax, plain.YAMLDecoder{KeepsZeros: format == JSON}, warns)
 			return err
 		}); err != nil {
 			return nil, err
@@ -299,12 +299,10 @@ func bothLeafAndParent(leaf, below string) error {
 }
 
 // decodePart returns an entry's value for embedding in a document: decoded JSON or YAML, a string, or an object
-// with base64 for binary data.
-func decodePart(e Part, valueSyntax textfile.Syntax, warns *warnings) (any, error) {
+// with base64 for binary data. d records what decoding YAML loses, such as the order of fields.
+func decodePart(e Part, valueSyntax textfile.Syntax, d plain.YAMLDecoder, warns *warnings) (any, error) {
 	switch valueSyntax {
 	case textfile.JSON, textfile.YAML:
-		// d records what decoding YAML loses, such as the order of fields. It stays zero for JSON.
-		var d plain.YAMLDecoder
 		decode := plain.DecodeJSON
 		if valueSyntax == textfile.YAML {
 			decode = d.Stream

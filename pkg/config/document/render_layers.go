@@ -73,7 +73,7 @@ func (w *Workspace) renderNested(layers [][]namedPart, o RenderOptions, validato
 		if err := w.convertParts(parts); err != nil {
 			return nil, err
 		}
-		nested, err := w.nest(parts, &nodes, validator.warnings)
+		nested, err := w.nest(parts, o.Format, &nodes, validator.warnings)
 		if err != nil {
 			return nil, err
 		}

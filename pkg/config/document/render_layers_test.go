@@ -158,7 +158,7 @@ func layersOf(lines ...string) []document.Layer {
 func TestLayersInEachFormat(t *testing.T) {
 	common := layersOf(`0/db json {"a": 1.0, "b": 2}`, "0/keep json null", "0/old/x text 1", "0/old0 text 1", "0/t text 1",
 		"1/db yaml b: ~", "1/old json null", "1/t text 2", "2/t text null", `2/u json { "a": 1 }`)
-	quoted := "DB='{\"a\":1.0}'\nKEEP='null'\nOLD0='1'\nT='null'\nU='{ \"a\": 1 }'\n"
+	quoted := "DB='{\"a\":1.0}'\nKEEP=''\nOLD0='1'\nT='null'\nU='{ \"a\": 1 }'\n"
 	for _, c := range []struct {
 		layers []document.Layer
 		format document.Format

@@ -32,6 +32,9 @@ func (w *Workspace) renderLines(parts []namedPart, o RenderOptions, warns *warni
 		}
 		var out docmodel.LimitedBuffer
 		for _, part := range parts {
+			if isNull(part.Part) {
+				part.Value = nil // As in a file, a null is an empty value, and not the word null.
+			}
 			line, err := formatAssignment(part, o.Format)
 			if err != nil {
 				return &RenderError{Keys: []string{part.Key}, Reason: err.Error()}
@@ -45,6 +48,17 @@ func (w *Workspace) renderLines(parts []namedPart, o RenderOptions, warns *warni
 		return nil
 	})
 	return document, err
+}
+
+// isNull reports whether a value is the null of JSON or YAML.
+func isNull(p Part) bool {
+	switch string(bytes.TrimSpace(p.Value)) {
+	case "null":
+		return IsJSON(p.MediaType) || IsYAML(p.MediaType)
+	case "~", "Null", "NULL":
+		return IsYAML(p.MediaType)
+	}
+	return false
 }
 
 // renameParts gives the parts their names in the format and sorts them by name.

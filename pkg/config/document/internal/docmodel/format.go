@@ -2,6 +2,7 @@ package docmodel
 
 import (
 	"path"
+	"regexp"
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/format/textfile"
@@ -12,11 +13,16 @@ var formatsByExtension = map[string]Format{
 	".json": JSON, ".jsonc": JSON, ".yaml": YAML, ".yml": YAML, ".toml": TOML, ".properties": Properties, ".env": Dotenv,
 }
 
+// dotenvName matches the names of dotenv files that don't end in .env, such as .env.local, .env-app and
+// app.env.example. The last kind needs a known ending, because app.env.js and the key spring.env.name aren't dotenv.
+var dotenvName = regexp.MustCompile(`^\.env[._-]|^\.flaskenv$|(^|\.)env[._-](example|sample|template|dist)$|` +
+	`\.env[._-](defaults?|local|dev|development|test|staging|prod|production)$`)
+
 // FormatByName returns the format that a file's name implies, or "".
 func FormatByName(key string) Format {
 	name := strings.ToLower(path.Base(key))
 	format := formatsByExtension[path.Ext(name)]
-	if format == "" && strings.HasPrefix(name, ".env.") {
+	if format == "" && strings.Contains(name, "env") && dotenvName.MatchString(name) {
 		return Dotenv
 	}
 	return format

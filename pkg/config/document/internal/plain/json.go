@@ -24,7 +24,7 @@ const (
 // DecodeText is like Decode, for text that is already UTF-8.
 func DecodeText(text []byte, mediaType string) (any, error) {
 	if textfile.SyntaxOf(mediaType) == textfile.YAML {
-		return new(YAMLDecoder).Stream(text)
+		return (&YAMLDecoder{KeepsZeros: true}).Stream(text)
 	}
 	return DecodeOne(text, mediaType)
 }

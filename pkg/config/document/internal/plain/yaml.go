@@ -1,6 +1,7 @@
 package plain
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/internal/format/yamlscalar"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 )
 
@@ -86,6 +88,9 @@ const MaxAliasedBytes = 2 * docmodel.MaxRenderBytes
 
 // YAMLDecoder builds a document from the library's nodes.
 type YAMLDecoder struct {
+	// KeepsZeros reads a number such as 01234 as a string; see yamlscalar.IsZeroPadded.
+	KeepsZeros bool
+
 	budget docmodel.NodeBudget
 	// TextBytes is the length of all names and scalars. An alias counts each time it is used.
 	TextBytes int
@@ -113,13 +118,16 @@ func (d *YAMLDecoder) value(n *yaml.Node, depth int) (_ any, err error) {
 	}
 	tag := n.ShortTag()
 	switch {
+	case n.Kind == yaml.ScalarNode && d.KeepsZeros && n.Style == 0 && yamlscalar.IsZeroPadded(n.Value):
+		d.AmbiguousLine = cmp.Or(d.AmbiguousLine, n.Line)
+		return n.Value, nil
 	case n.Kind == yaml.ScalarNode:
 		v, err := DecodeScalar(n)
 		if number, ok := v.(json.Number); ok && string(number) != n.Value {
 			d.Respelled = true
 		}
 		// Style 0 means that the scalar has no quotes and no tag.
-		if d.AmbiguousLine == 0 && n.Style == 0 && OnlyYAML11.MatchString(n.Value) {
+		if d.AmbiguousLine == 0 && n.Style == 0 && yamlscalar.IsOnlyYAML11(n.Value) {
 			d.AmbiguousLine = n.Line
 		}
 		return v, err
@@ -332,7 +340,7 @@ func yamlNode(document any) *yaml.Node {
 	case string:
 		return YAMLString(v)
 	case json.Number:
-		return &yaml.Node{Kind: yaml.ScalarNode, Value: v.String()}
+		return &yaml.Node{Kind: yaml.ScalarNode, Value: yamlscalar.Number(v.String())}
 	case bool:
 		if v {
 			return &yaml.Node{Kind: yaml.ScalarNode, Value: "true"}
@@ -350,17 +358,13 @@ func flowIfEmpty(n *yaml.Node) *yaml.Node {
 	return n
 }
 
-var (
-	// yamlPlain matches strings that need no quotes for any parser, unless they also match yamlKeywords.
-	yamlPlain = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_./-]*$`)
-	// yamlKeywords matches words that may have a special meaning in YAML 1.1 or 1.2.
-	yamlKeywords = regexp.MustCompile(`(?i)^(y|n|yes|no|on|off|true|false|null|inf|nan)$`)
-)
+// yamlPlain matches the strings that a render may write without quotes. Widening it would change released bytes.
+var yamlPlain = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_./-]*$`)
 
 // YAMLString returns a scalar that parsers read as the string s.
 func YAMLString(s string) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: s}
-	if !yamlPlain.MatchString(s) || yamlKeywords.MatchString(s) {
+	if !yamlPlain.MatchString(s) || yamlscalar.NeedsQuotes(s) {
 		n.Style = yaml.DoubleQuotedStyle
 	}
 	return n
@@ -371,6 +375,3 @@ var StandardTags = map[string]bool{
 	"!!str": true, "!!int": true, "!!float": true, "!!bool": true, "!!null": true,
 	"!!timestamp": true, "!!seq": true, "!!map": true,
 }
-
-// OnlyYAML11 matches the booleans and base-60 numbers of YAML 1.1, which a conversion turns into text.
-var OnlyYAML11 = regexp.MustCompile(`^([yYnN]|[Yy]es|YES|[Nn]o|NO|[Oo]n|ON|[Oo]ff|OFF|[-+]?[1-9][0-9_]*(:[0-5]?[0-9])+)$`)

@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/conclave-dev/conclave/internal/format/yamlscalar"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 )
@@ -123,6 +124,8 @@ func (n *Node) toYAMLScalar(styled bool) *yaml.Node {
 		y.Style = n.scalarStyle(styled)
 	case n.Kind == KindString, n.Kind == KindTime:
 		return plain.YAMLString(n.Text)
+	case n.Kind == KindNumber:
+		y.Value = yamlscalar.Number(n.Text)
 	case n.Kind == KindNull:
 		y.Value = "null"
 	case n.Kind == KindSpecial && strings.HasSuffix(n.Text, "nan"):

@@ -64,24 +64,6 @@ func warnOfLookalikes(env *command.Env, bases []patchBase, names filepatch.Names
 	}
 }
 
-// warnOfNesting warns of a field that the patched overlay nests differently from its base, such as db: {pool: 9}
-// over db.pool: 8.
-func warnOfNesting(env *command.Env, base patchBase, patched document.Part, patch []byte) {
-	if base.isPair { // Spring Boot, which merges a pair itself, reads both forms as one property.
-		return
-	}
-	names, _ := filepatch.NamesOf(patched) // A file that can't be read has no names to compare.
-	baseNames, _ := filepatch.NamesOf(fileOf(base.Entry))
-	found := filepatch.NestedDifferently(patch, names, baseNames)
-	for _, field := range found[:min(len(found), namedFieldsMax)] {
-		env.Warnf("the field %q is nested as %q in %q, so both stay, and readers may get the base's value; nest it alike in both files",
-			field.New, field.Existing, base.Key)
-	}
-	if len(found) > namedFieldsMax {
-		env.Warnf("%d more fields are nested differently in %q", len(found)-namedFieldsMax, base.Key)
-	}
-}
-
 // warnOfRemovals warns of the nulls in a patch that take no field away from readers: the base of an overlay still
 // has the field, or the file never had it.
 func warnOfRemovals(env *command.Env, bases []patchBase, entry *client.Entry, patch []byte) {

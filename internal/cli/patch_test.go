@@ -43,16 +43,33 @@ func TestPatchWarnings(t *testing.T) {
 	g := newAPIFixture(t)
 	g.want("put shop app.yaml -", "db: {pool: 8}", 0, "")
 	g.want("patch shop app.yaml - --if-match *", `{"db": {"pol": null}}`, 0, `has no field "db.pol"`)
-	g.want("patch shop app.yaml - --if-match *", `{"db.size": 1}`, 0, "is not nested")
+	g.want("patch shop app.yaml - --if-match *", `{"log.level": 1}`, 0, "is not nested")
 	g.want("put shop .env -", "A=1", 0, "")
 	g.want("patch shop .env - --if-match *", `{"A": "x y"}`, 0, "if a shell reads the file")
 }
 
-func TestPatchWithIdempotencyKeyWritesNodesJSON(t *testing.T) {
+func TestPatchWithIdempotencyKeyCanBeRepeated(t *testing.T) {
 	g := newAPIFixture(t)
-	revision := strings.TrimSpace(g.want("put shop a.json - --type application/json", `{"b": 1}`, 0, "").out)
-	g.want("patch shop a.json - --idempotency-key once --if-match "+revision, `{"a": 2}`, 0, "")
-	g.wantOutput("get shop a.json", 0, `{"a":2,"b":1}`)
+	revision := strings.TrimSpace(g.want("put shop a.json - --type application/json", `{"b": {"c": 1}}`, 0, "").out)
+	patch := "patch shop a.json - --idempotency-key once --if-match "
+	first := g.want(patch+revision, `{"b.c": 2}`, 0, "").out
+	g.want(patch+revision, `{"b.c": 2}`, 0, first)
+	g.wantOutput("get shop a.json", 0, `{"b": {"c": 2}}`)
+	g.want(patch+"*", `{"b.c": 3}`, exitUsage, "needs a revision")
+}
+
+func TestPatchRefusesWhatWouldBreakJSON(t *testing.T) {
+	const sops = `{"sops": {"mac": "ENC[AES256_GCM,data:BB]"}}`
+	g := newAPIFixture(t)
+	for _, c := range []struct{ file, patch, want string }{
+		{`{"pool": 8}`, `[{"op": "replace", "path": "/pool", "value": 32}]`, "JSON Patch"},
+		{`{"hosts": ["a"]}`, `{"hosts": {"0": "b"}}`, "send the list"},
+		{sops, `{"a": 1}`, "encrypted"},
+	} {
+		g.want("put shop a.json - --type application/json", c.file, 0, "")
+		g.want("patch shop a.json - --if-match *", c.patch, exitFailure, c.want)
+		g.wantOutput("get shop a.json", 0, c.file)
+	}
 }
 
 func TestPatchAppliesAllConcurrentPatches(t *testing.T) {
@@ -108,7 +125,8 @@ func TestPatchChecksEveryEarlierLayer(t *testing.T) {
 	g.want(patch, `{"region": null}`, 0, `the base's value of "region" from "prod/app.yaml"`)
 	g.want(patch, `{"region": null, "hosts": null}`, 0, `the base's value of "hosts" from "base/app.yaml"`)
 	g.want(patch, `{"codes": {"500": "b"}}`, 0, "")
-	g.want(patch, `{"log": {"level": "debug"}}`, 0, `is nested as "log.level" in "base/app.yaml"`)
+	g.wantSilence(patch, `{"log": {"level": "debug"}}`)
+	g.want("render shop --prefix base/ --overlay eu/ --key app.yaml", "", 0, "log.level: debug")
 }
 
 func TestPatchSetsAnIndexedPropertyThatHidesNoItems(t *testing.T) {
@@ -137,8 +155,8 @@ func TestPatchWarnsOfMisspelledNames(t *testing.T) {
 		{".env", "K=1", "DB_POOL=1", `{"db_pool": 3}`, `"db_pool" differs from "DB_POOL"`},
 		{"a.properties", "db.pool=1", "k=1", `{"db_pool": 3}`, `"db_pool" differs from "db.pool"`},
 		{"a.json", `{"Db": {"Pool": 1}}`, "{}", `{"Db": {"pool": 3}}`, `"Db.pool" differs from "Db.Pool"`},
-		{"c.yaml", "db: {host: a}\ndb.pool: 8", "k: 1", `{"db": {"pool": 9}}`, `"db/pool" is nested as "db.pool"`},
-		{"b.json", `{"db": {"pool": 8}}`, `{"db.pool": 1}`, `{"db.pool": 9}`, `"db.pool" is nested as "db/pool"`},
+		{"c.yaml", "db: {host: a}\ndb.pool: 8", "k: 1", `{"db": {"pool": 9}}`, ""},
+		{"b.json", `{"db": {"pool": 8}}`, `{"db.pool": 1}`, `{"db.pool": 9}`, ""},
 		{"d.yaml", "db.pool: 8", "db.pool: 1", `{"db": {"pool": 9}}`, ""},
 		{"b.properties", "db.pool=8", "k=1", `{"db": {"pool": 9}}`, ""},
 		{"b.env", "http_proxy=a", "HTTP_PROXY=a", `{"http_proxy": "b", "HTTP_PROXY": "b"}`, ""},

@@ -91,3 +91,12 @@ func TestEmptiedPlainValueGetsWarning(t *testing.T) {
 	g.wantSilence("put pay marker -", "")
 	g.wantSilence("put pay marker -", "\n")
 }
+
+func TestPutFromStandardInputKeepsAString(t *testing.T) {
+	g := newAPIFixture(t)
+	g.want("put pay tag - --type application/json", `"1.9"`, exitOK, "")
+	g.want("put pay tag -", "1.10\n", exitFailure, "would become a number")
+	g.wantSilence("put pay tag -", `"1.10"`)
+	g.want("put pay tag - --type application/json", "2", exitOK, "")
+	g.wantSilence("put pay tag -", "3")
+}

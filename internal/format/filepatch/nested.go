@@ -12,7 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// This file decides which fields of a JSON, YAML or TOML file a patch means. In YAML, that includes the choice of a
+// This file decides which fields of a JSON, YAML or TOML file a patch means. That includes the choice of a YAML
 // document, and dotted names: Spring Boot reads "a: {b.c: 1}" and "a.b: {c: 1}" as the same property.
 
 // errUnreadable replaces a library's message, which may quote a value.
@@ -77,14 +77,12 @@ func parseRoots(text string, format document.Format) ([]*node, error) {
 
 // wantedRoots returns the value of each document after a patch.
 func (f *nestedFile) wantedRoots(patch *node) ([]*node, error) {
-	// For JSON, the result is that of a node's PATCH, except for the removal of an absent field.
-	if f.format == document.JSON {
-		f.warnOfDottedNames(f.roots[0], patch)
-		patch = withoutAbsentRemovals(f.roots[0], patch)
-		if patch == nil {
-			return f.roots, nil
+	// A JSON value may be a list or a scalar, which only another one replaces. A null takes any patch.
+	if root := f.roots[0]; f.format == document.JSON && (patch.kind != kindObject || isNull(root)) {
+		if root.kind == kindObject {
+			return nil, errNoObject
 		}
-		return []*node{mergePatch(f.roots[0], patch)}, nil
+		return []*node{mergePatch(root, patch)}, nil
 	}
 	if !slices.ContainsFunc(f.roots, func(root *node) bool { return root.kind == kindObject }) {
 		return nil, errors.New("the file is a list or a single value, and has no fields")
@@ -119,29 +117,6 @@ func (f *nestedFile) wantedRoots(patch *node) ([]*node, error) {
 		}
 	}
 	return wanted, nil
-}
-
-// withoutAbsentRemovals returns a patch without the nulls for fields that target lacks, or nil if nothing else
-// remains. RFC 7396 would create their parents, and in an overlay such a {} replaces the base's value.
-func withoutAbsentRemovals(target, patch *node) *node {
-	switch {
-	case target == nil && isNull(patch):
-		return nil
-	case patch.kind != kindObject || patch.isEmpty():
-		return patch
-	case target == nil:
-		target = &node{kind: kindObject}
-	}
-	kept := &node{kind: kindObject}
-	for _, member := range patch.entries {
-		if value := withoutAbsentRemovals(target.member(member.name), member.value); value != nil {
-			kept.add(&entry{name: member.name, value: value})
-		}
-	}
-	if kept.isEmpty() {
-		return nil
-	}
-	return kept
 }
 
 // addChange adds a change to a patch, and reports whether it contradicts no earlier change.
@@ -234,9 +209,6 @@ func (f *nestedFile) existingChanges(root *node, c change) (changes []change) {
 	if isLiteral && !f.isSpring {
 		return []change{c}
 	}
-	if f.format != document.YAML {
-		return nil
-	}
 	same := findDotted(root, c.name())
 	hasOwnValue := false
 	for _, path := range same {
@@ -264,7 +236,7 @@ func (f *nestedFile) pathOfNewField(root *node, c change) ([]string, error) {
 	depth := len(path) - 1
 	for ; depth > 0 && root.find(path[:depth]) == nil; depth-- {
 		same := findDotted(root, strings.Join(path[:depth], "."))
-		if len(same) > 0 && f.format == document.YAML && root.find(same[0]).isCollection() {
+		if len(same) > 0 && root.find(same[0]).isCollection() {
 			path = slices.Concat(same[0], path[depth:])
 			depth = len(same[0])
 			break
@@ -278,36 +250,20 @@ func (f *nestedFile) pathOfNewField(root *node, c change) ([]string, error) {
 	if namesItem || (parent.kind == kindList && listIndex.MatchString(name)) {
 		return nil, errListItem
 	}
-	if depth == 0 && !c.isRemoval() {
-		f.warnIfLooksLikePath(root, name)
-	}
-	return path, nil
-}
-
-// warnOfDottedNames warns of the names in a patch of JSON that seem to mean a nested field.
-func (f *nestedFile) warnOfDottedNames(root, patch *node) {
-	for _, member := range patch.entries {
-		switch {
-		case patch.kind != kindObject || root.member(member.name) != nil:
-		case !onlyRemoves(member.value):
-			f.warnIfLooksLikePath(root, member.name)
-		case len(findDotted(root, member.name)) > 0:
-			f.warnings = append(f.warnings, fmt.Sprintf(
-				`the field %q is nested, so it stays; remove a nested field as in {"db":{"pool":null}}`, member.name))
-		}
-	}
-}
-
-// warnIfLooksLikePath warns of a new top-level field such as "db.pool", which probably means the field pool of db. It
-// accepts such a name in a Spring file, and in a file that has dotted names already and no object db.
-func (f *nestedFile) warnIfLooksLikePath(root *node, name string) {
+	// Only Spring Boot takes a new "db.size" for the field size of db.
 	first, _, hasDot := strings.Cut(name, ".")
-	namesObject := root.member(first) != nil && root.member(first).kind == kindObject
-	if hasDot && !f.isSpring && (namesObject || len(f.dottedNames(root)) == 0) {
+	if !hasDot || f.isSpring || c.isRemoval() {
+		return path, nil
+	}
+	if section := parent.member(first); section != nil && section.kind == kindObject {
+		return nil, errNotNested
+	}
+	if depth == 0 && len(f.dottedNames(root)) == 0 {
 		f.warnings = append(f.warnings, fmt.Sprintf(
 			`the new field %q has a dot in its name, and is not nested; write a nested field as in {"db":{"pool":16}}`,
 			name))
 	}
+	return path, nil
 }
 
 // findDotted returns the paths below an object that give a name when they are joined with dots.

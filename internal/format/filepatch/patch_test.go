@@ -89,8 +89,12 @@ var accepted = []struct{ name, key, text, patch, want string }{
 	{"last member", jsonKey, "{\n \"a\": 1, // c\n \"b\": 2\n}", `{"b":null}`, "{\n \"a\": 1 // c\n}"},
 	{"trailing comma", jsonKey, "{\n \"a\": 1,\n}", `{"b":2}`, "{\n \"a\": 1,\n \"b\": 2,\n}"},
 	{"compact", jsonKey, `{"b":1,"a":{"c":1}}`, `{"b":null,"a":{"c":null},"d":[1,2]}`, `{"a":{},"d":[1,2]}`},
-	{"dots", jsonKey, `{"a.b":1}`, `{"a":{"b":2}}`, `{"a.b":1,"a":{"b":2}}`},
-	{"no object", jsonKey, "{\"a\":1}\n", `[1]`, "[1]\n"},
+	{"dots", jsonKey, `{"a.b":1}`, `{"a":{"b":2}}`, `{"a.b":2}`},
+	{"dotted patch", jsonKey, `{"a":{"b":1,"c":1}}`, `{"a.b":2,"a.c":null}`, `{"a":{"b":2}}`},
+	{"dotted patch", tomlFileKey, "[a]\nb = 1\n", `{"a.b":2}`, "[a]\nb = 2\n"},
+	{"both spellings", jsonKey, `{"a":{"b":1},"a.b":1}`, `{"a.b":2}`, `{"a":{"b":1},"a.b":2}`},
+	{"no object", jsonKey, "[2]\n", `[1]`, "[1]\n"},
+	{"null", jsonKey, "null\n", `{"a":1}`, "{\"a\":1}\n"},
 
 	{"tables", tomlFileKey, "# c\n[db]\na = 'x' # d\nb = 1\n\n[z]\n", `{"t":1,"db":{"a":"y","b":null,"c":{"d":[1]}}}`,
 		"t = 1\n# c\n[db]\na = 'y' # d\nc = { d = [1] }\n\n[z]\n"},
@@ -130,6 +134,14 @@ func TestApplyChangesOnlyValues(t *testing.T) {
 func TestApplyRefuses(t *testing.T) {
 	for _, c := range []struct{ key, text, patch, want string }{
 		{yamlKey, "a: secret", `"secret"`, "must be an object"},
+		{jsonKey, `{"a":"secret"}`, `[1]`, "must be an object"},
+		{jsonKey, `["secret"]`, `[{"op":"remove","path":"/0"}]`, "JSON Patch"},
+		{jsonKey, `["secret"]`, `{"0":1}`, "has no fields"},
+		{jsonKey, `{"a":["secret"]}`, `{"a":{"0":1}}`, "send the list"},
+		{jsonKey, `{"a":["secret"]}`, `{"a[0]":1}`, "send the list"},
+		{jsonKey, `{"a":{"b":"secret"}}`, `{"a.c":1}`, "nest it too"},
+		{yamlKey, "x: {a: {b: secret}}", `{"x":{"a.c":1}}`, "nest it too"},
+		{tomlFileKey, "[a]\nb = 'secret'", `{"a.c":1}`, "nest it too"},
 		{yamlKey, "a: &x secret\nb: *x", `{"a":1}`, "alias"},
 		{yamlKey, "a: {c: &x secret}\nb: *x", `{"a":null}`, "alias"},
 		{yamlKey, "a: &x {c: secret}\nb: *x", `{"b":{"c":1}}`, "alias"},
@@ -291,14 +303,13 @@ func TestApplyWarnsOfADottedNameInEveryNestedFormat(t *testing.T) {
 		key, file, patch string
 		want             int
 	}{
-		{jsonKey, `{"db":{"pool":8}}`, `{"db.pool":32}`, 1},
-		{jsonKey, `{"db":{"pool":8}}`, `{"db.pool":null}`, 1},
+		{jsonKey, `{"a":1}`, `{"db.pool":32}`, 1},
+		{jsonKey, `{"db":{"pool":8}}`, `{"db.pool":32}`, 0},
 		{jsonKey, `{"db":{"pool":8}}`, `{"db.size":null}`, 0},
-		{jsonKey, `{"db":{"pool":8},"log.level":1}`, `{"db.pool":32}`, 1},
 		{jsonKey, `{"db":{"pool":8}}`, `{"db":{"example.com":1}}`, 0},
 		{jsonKey, `{"editor.tabSize":2}`, `{"editor.wrap":true}`, 0},
-		{yamlKey, "db: {pool: 8}\n", `{"db.size":32}`, 1},
-		{tomlFileKey, "[db]\npool = 8\n", `{"db.pool":32}`, 1},
+		{yamlKey, "a: 1\n", `{"db.size":32}`, 1},
+		{tomlFileKey, "a = 1\n", `{"db.pool":32}`, 1},
 	} {
 		got, err := Apply(document.Part{Key: c.key, Value: []byte(c.file)}, []byte(c.patch))
 		if err != nil || len(got.Warnings) != c.want {

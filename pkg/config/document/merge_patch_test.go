@@ -15,7 +15,7 @@ const (
 
 func TestMergePatchesFollowRFC7396(t *testing.T) {
 	for _, c := range []struct{ value, patch, want string }{
-		// The table of appendix A.
+		// The table of appendix A, except for the patches that replace the whole value with another kind.
 		{`{"a":"b"}`, `{"a":"c"}`, `{"a":"c"}`},
 		{`{"a":"b"}`, `{"b":"c"}`, `{"a":"b","b":"c"}`},
 		{`{"a":"b"}`, `{"a":null}`, `{}`},
@@ -25,12 +25,13 @@ func TestMergePatchesFollowRFC7396(t *testing.T) {
 		{`{"a":{"b":"c"}}`, `{"a":{"b":"d","c":null}}`, `{"a":{"b":"d"}}`},
 		{`{"a":[{"b":"c"}]}`, `{"a":[1]}`, `{"a":[1]}`},
 		{`["a","b"]`, `["c","d"]`, `["c","d"]`},
-		{`{"a":"b"}`, `["c"]`, `["c"]`},
-		{`{"a":"foo"}`, `null`, `null`},
-		{`{"a":"foo"}`, `"bar"`, `"bar"`},
 		{`{"e":null}`, `{"a":1}`, `{"a":1,"e":null}`},
-		{`[1,2]`, `{"a":"b","c":null}`, `{"a":"b"}`},
 		{`{}`, `{"a":{"bb":{"ccc":null}}}`, `{"a":{"bb":{}}}`},
+		// These only resemble the refused patches.
+		{`{"a":{},"a.b":1,"l":[1]}`, `{"a.b":2,"c.d":3,"l":{"k":1}}`, `{"a":{},"a.b":2,"c.d":3,"l":{"k":1}}`},
+		{`{"codes":{"404":1}}`, `{"codes":{"500":2}}`, `{"codes":{"404":1,"500":2}}`},
+		{`null`, `{"a":1}`, `{"a":1}`},
+		{"\xff\xfe{\x00}\x00", `{"a":1}`, `{"a":1}`},
 		// What is inside an array is taken as it is, nulls included.
 		{`{}`, `{"a":[{"b":null},null]}`, `{"a":[{"b":null},null]}`},
 		// Numbers keep their digits, characters stay themselves.
@@ -52,6 +53,15 @@ func TestMergePatchesAreRefused(t *testing.T) {
 		says                    string
 	}{
 		{`{}`, typeYAML, `{}`, document.ErrInvalid, `invalid value: a merge patch needs a JSON value, but the media type is "application/yaml"`},
+		{`{"a":"b"}`, typeJSON, `["c"]`, document.ErrInvalid, "would replace all fields"},
+		{`{"a":"foo"}`, typeJSON, `null`, document.ErrInvalid, "would replace all fields"},
+		{`{"a":"foo"}`, typeJSON, `"bar"`, document.ErrInvalid, "would replace all fields"},
+		{`[1,2]`, typeJSON, `{"a":"b","c":null}`, document.ErrInvalid, "has no fields"},
+		{`[1]`, typeJSON, `[{"op":"remove","path":"/0"}]`, document.ErrInvalid, "JSON Patch"},
+		{`{"a":{"l":[1]}}`, typeJSON, `{"a":{"l":{"0":2}}}`, document.ErrInvalid, "inside a list"},
+		{`{"l":[1]}`, typeJSON, `{"l[0]":2}`, document.ErrInvalid, "inside a list"},
+		{`{"db":{"pool":8}}`, typeJSON, `{"db.pool":32}`, document.ErrInvalid, `"db.pool" has a dot`},
+		{sopsJSON, typeJSON, `{"a":1}`, document.ErrInvalid, "invalid value: it is encrypted"},
 		{`{`, typeJSON, `{}`, document.ErrInvalid, "invalid value: line 1: invalid JSON: the text ends early"},
 		{`{}`, typeJSON, `{"a":1,}`, document.ErrInvalid, "invalid merge patch: line 1: invalid JSON: a trailing comma"},
 		{`{}`, typeJSON, `{"a":1,"a":1}`, document.ErrInvalid, "invalid merge patch: line 1: duplicate name"},

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -17,13 +17,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-const (
-	// searchKeysMax limits the matching keys that a search holds in memory.
-	searchKeysMax = 10_000
-	// An excerpt has up to excerptRunes characters of a line. In a longer line, it starts excerptLead before the match.
-	excerptRunes = 100
-	excerptLead  = 30
-)
+// searchKeysMax limits the matching keys that a search holds in memory.
+const searchKeysMax = 10_000
 
 var errTooManyMatches = fmt.Errorf("more than %d keys match, so the list is incomplete; search for a longer text",
 	searchKeysMax)
@@ -36,10 +31,14 @@ func searchCommand(env *command.Env) *cobra.Command {
 		Use:   "search TEXT",
 		Short: "Find a text in the keys and values of all namespaces",
 		Long: `List the keys whose name or value contains TEXT, ignoring case, in every namespace that you
-may read. Each key comes with its first matching line. Sensitive and binary values are
-neither searched nor shown. --timeout applies to each namespace.
+may read. Each key comes with its first matching line. A file also matches as its readers
+get it: in any encoding, without escapes, and with dotted names such as db.pool=8.
 
-If nothing matches, the exit status is 3.`,
+If a key no longer matches, but a channel still serves a version that does, search lists
+the key with that channel. It doesn't read other releases.
+
+search names what it couldn't read fully, such as sensitive and encrypted values. It downloads
+all values, and --timeout applies to each request. If nothing matches, the exit status is 3.`,
 		Example: "  conclave search kafka-1.internal:9092",
 		RunE:    command.RunE(env, runSearch, &opts, &opts.text),
 	}
@@ -49,25 +48,45 @@ If nothing matches, the exit status is 3.`,
 type searchMatch struct {
 	Namespace string `json:"namespace"`
 	Key       string `json:"key"`
+	// Channel and Release are set if the match is in a release that a channel serves, and not in the live key.
+	Channel string `json:"channel,omitempty"`
+	Release string `json:"release,omitempty"`
 	// Line is the first matching line of the value, and Excerpt is its text. Both are unset if only the name matches.
 	Line    int    `json:"line,omitempty"`
 	Excerpt string `json:"excerpt,omitempty"`
 }
 
+// name returns the key, with the channel that serves the matching version.
+func (m searchMatch) name() string {
+	if m.Channel == "" {
+		return m.Key
+	}
+	return fmt.Sprintf("%s (channel %s, release %s)", m.Key, m.Channel, m.Release)
+}
+
 func (m searchMatch) row() string {
 	if m.Line == 0 {
-		return fmt.Sprintf("%s\t%s\t-", m.Namespace, m.Key)
+		return fmt.Sprintf("%s\t%s\t-", m.Namespace, m.name())
 	}
-	return fmt.Sprintf("%s\t%s\t%d: %s", m.Namespace, m.Key, m.Line, m.Excerpt)
+	return fmt.Sprintf("%s\t%s\t%d: %s", m.Namespace, m.name(), m.Line, m.Excerpt)
 }
 
 // searchRun holds the state of one search.
 type searchRun struct {
-	client  *client.Client
-	text    string
+	env    *command.Env
+	client *client.Client
+	// folded is the text without differences of case.
+	folded  string
 	matches []searchMatch
 	// partial lists the namespaces of which the caller may not read all keys.
 	partial []string
+	// gaps has the names of what wasn't fully searched. Each is a namespace, a slash and a key or channel.
+	gaps map[searchGap]map[string]bool
+
+	// The other fields describe the namespace that is being searched.
+	sensitive *client.Sensitive
+	// liveMatches has the live keys that match.
+	liveMatches map[string]bool
 }
 
 func runSearch(ctx context.Context, env *command.Env, opts *searchOptions) error {
@@ -83,13 +102,9 @@ func runSearch(ctx context.Context, env *command.Env, opts *searchOptions) error
 	if err != nil {
 		return err
 	}
-	r := &searchRun{client: c, text: opts.text}
-	// Search one namespace at a time, because a node runs only two searches at once.
+	r := &searchRun{env: env, client: c, folded: foldCase(opts.text), gaps: map[searchGap]map[string]bool{}}
 	for _, usage := range namespaces {
-		searchCtx, stop := context.WithTimeout(ctx, env.Timeout)
-		err = r.searchNamespace(searchCtx, usage)
-		stop()
-		if err != nil {
+		if err = r.searchNamespace(ctx, usage); err != nil {
 			err = fmt.Errorf("the search stopped in namespace %s: %w", usage.Namespace, err)
 			break
 		}
@@ -97,6 +112,9 @@ func runSearch(ctx context.Context, env *command.Env, opts *searchOptions) error
 	if len(r.partial) > 0 {
 		env.Warnf("you may not read all keys of these namespaces, so only the keys that your rules name were searched: %s",
 			strings.Join(r.partial, ", "))
+	}
+	for _, gap := range slices.Sorted(maps.Keys(r.gaps)) {
+		env.Notef("not fully searched, because %s: %s", gap, listFields(slices.Sorted(maps.Keys(r.gaps[gap]))))
 	}
 	if len(r.matches) > 0 {
 		return errors.Join(err, command.ShowTable(env, "NAMESPACE\tKEY\tLINE", r.matches, searchMatch.row))
@@ -108,11 +126,20 @@ func runSearch(ctx context.Context, env *command.Env, opts *searchOptions) error
 	return exitError(exitNotFound)
 }
 
+// withTimeout makes one request within --timeout.
+func withTimeout[T any](ctx context.Context, env *command.Env, request func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
+	defer cancel()
+	return request(ctx)
+}
+
 // searchNamespace adds the matches among the keys of a namespace that the caller may read.
 func (r *searchRun) searchNamespace(ctx context.Context, usage client.NamespaceUsage) error {
 	scopes := []string{""}
 	if usage.UsageHidden { // A node hides the usage unless the caller may read all keys.
-		me, err := r.client.WhoAmI(ctx, usage.Namespace)
+		me, err := withTimeout(ctx, r.env, func(ctx context.Context) (*client.Identity, error) {
+			return r.client.WhoAmI(ctx, usage.Namespace)
+		})
 		if err != nil {
 			return err
 		}
@@ -120,91 +147,155 @@ func (r *searchRun) searchNamespace(ctx context.Context, usage client.NamespaceU
 		r.partial = append(r.partial, usage.Namespace)
 	}
 	// env.Sensitive would also hide the values under the same prefix of other namespaces.
-	var sensitive client.Sensitive
-	ctx = client.WithSensitive(ctx, &sensitive)
+	r.sensitive, r.liveMatches = new(client.Sensitive), map[string]bool{}
+	ctx = client.WithSensitive(ctx, r.sensitive)
+	live := searchMatch{Namespace: usage.Namespace}
 	for _, scope := range scopes {
-		if !isPrefixScope(scope) {
-			if err := r.searchKey(ctx, usage.Namespace, scope, &sensitive); err != nil {
-				return err
+		var err error
+		if isPrefixScope(scope) {
+			err = r.searchPrefix(ctx, live, scope)
+			if err == nil {
+				err = r.searchChannels(ctx, usage.Namespace, scope)
 			}
-			continue
+		} else {
+			err = r.searchKey(ctx, live, scope)
 		}
-		list := client.ListOptions{Prefix: scope, Search: r.text, Values: true, Limit: config.MaxListLimit}
-		for page, err := range r.client.Pages(ctx, usage.Namespace, list) {
-			if err != nil {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// searchChannels searches the releases that the channels within a prefix serve.
+func (r *searchRun) searchChannels(ctx context.Context, namespace, scope string) error {
+	channels, err := withTimeout(ctx, r.env, func(ctx context.Context) ([]client.Channel, error) {
+		return r.client.Channels(ctx, namespace, client.ChannelOptions{Prefix: scope})
+	})
+	if err != nil {
+		return err
+	}
+	for _, channel := range channels {
+		releases := []string{channel.Stable}
+		if channel.Rollout != nil && channel.Rollout.State == client.RolloutRunning {
+			releases = append(releases, channel.Rollout.Release)
+		}
+		for _, release := range slices.DeleteFunc(releases, func(name string) bool { return name == "" }) {
+			err := r.searchRelease(ctx, searchMatch{Namespace: namespace, Channel: channel.Name, Release: release}, scope)
+			if command.Denied(err) || errors.Is(err, client.CodeInvalid) {
+				r.addGap(gapRelease, namespace, channel.Name)
+			} else if err != nil {
 				return err
-			}
-			for _, entry := range page.Entries {
-				if len(r.matches) >= searchKeysMax {
-					return errTooManyMatches
-				}
-				r.matches = append(r.matches, r.matchOf(usage.Namespace, &entry, &sensitive))
 			}
 		}
 	}
 	return nil
 }
 
-// searchKey searches one key. A node can't do that, because its search needs the permission on a whole prefix.
-func (r *searchRun) searchKey(ctx context.Context, namespace, key string, sensitive *client.Sensitive) error {
-	entry, err := r.client.Get(ctx, namespace, key, client.ReadOptions{})
+// searchRelease searches the part of the release in place that lies within scope.
+func (r *searchRun) searchRelease(ctx context.Context, place searchMatch, scope string) error {
+	release, err := withTimeout(ctx, r.env, func(ctx context.Context) (*client.Release, error) {
+		return r.client.Release(ctx, place.Namespace, place.Release, client.ReleaseOptions{Prefix: scope})
+	})
+	// A node lists no prefix that is wider than a release, and describes no release that is wider than scope.
+	folders := []string{scope}
+	switch {
+	case errors.Is(err, client.CodeNoRelease):
+	case err != nil:
+		return err
+	case release.Layers != "":
+		folders = release.Layers.List()
+	default:
+		folders = []string{release.Prefix}
+	}
+	for _, folder := range folders {
+		if err := r.searchPrefix(ctx, place, folder); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// searchPrefix searches the keys under a prefix. place names their namespace, and any release.
+func (r *searchRun) searchPrefix(ctx context.Context, place searchMatch, prefix string) error {
+	list := client.ListOptions{Prefix: prefix, Values: true, Limit: config.MaxListLimit}
+	list.Release = place.Release
+	for {
+		page, err := withTimeout(ctx, r.env, func(ctx context.Context) (*client.Page, error) {
+			return r.client.List(ctx, place.Namespace, list)
+		})
+		if err != nil {
+			return err
+		}
+		for _, entry := range page.Entries {
+			if err := r.searchEntry(place, &entry); err != nil {
+				return err
+			}
+		}
+		if page.Next == "" {
+			return nil
+		}
+		list.Cursor = page.Next
+	}
+}
+
+// searchKey searches one live key, for a caller who may not list its folder.
+func (r *searchRun) searchKey(ctx context.Context, place searchMatch, key string) error {
+	entry, err := withTimeout(ctx, r.env, func(ctx context.Context) (*client.Entry, error) {
+		return r.client.Get(ctx, place.Namespace, key, client.ReadOptions{})
+	})
 	if errors.Is(err, client.ErrNotFound) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	match := r.matchOf(namespace, entry, sensitive)
-	if match.Line > 0 || strings.Contains(foldCase(key), foldCase(r.text)) {
-		r.matches = append(r.matches, match)
+	return r.searchEntry(place, entry)
+}
+
+// searchEntry adds an entry to the matches if its name or value has the text, and otherwise notes any gap.
+func (r *searchRun) searchEntry(match searchMatch, entry *client.Entry) error {
+	if r.liveMatches[entry.Key] {
+		return nil
+	}
+	match.Key = entry.Key
+	gap := gapSensitive
+	if !r.sensitive.Covers(match.Namespace, entry.Key) {
+		match.Line, match.Excerpt, gap = findInValue(fileOf(entry), r.folded)
+	}
+	if match.Line == 0 && !nameMatches(entry.Key, r.folded) {
+		r.addGap(gap, match.Namespace, entry.Key)
+		return nil
+	}
+	if len(r.matches) >= searchKeysMax {
+		return errTooManyMatches
+	}
+	r.matches = append(r.matches, match)
+	if match.Release == "" {
+		r.liveMatches[entry.Key] = true
 	}
 	return nil
 }
 
-// matchOf returns an entry's match, with a line if the value has the text and may be shown.
-func (r *searchRun) matchOf(namespace string, entry *client.Entry, sensitive *client.Sensitive) searchMatch {
-	match := searchMatch{Namespace: namespace, Key: entry.Key}
-	if sensitive.Covers(namespace, entry.Key) || !utf8.Valid(entry.Value) {
-		return match
+func (r *searchRun) addGap(gap searchGap, namespace, name string) {
+	if gap == "" {
+		return
 	}
-	value := string(entry.Value)
-	before, _, found := strings.Cut(foldCase(value), foldCase(r.text))
-	if !found {
-		return match
+	if r.gaps[gap] == nil {
+		r.gaps[gap] = map[string]bool{}
 	}
-	match.Line = strings.Count(before, "\n") + 1
-	line := strings.SplitN(value, "\n", match.Line+1)[match.Line-1]
-	// Folding keeps the number of characters, but not the number of bytes.
-	column := utf8.RuneCountInString(before[strings.LastIndex(before, "\n")+1:])
-	match.Excerpt = excerpt([]rune(line), column)
-	return match
-}
-
-// excerpt returns the part of a line around a column, with single spaces instead of other white space.
-func excerpt(line []rune, column int) string {
-	start := max(0, min(column-excerptLead, len(line)-excerptRunes))
-	end := min(len(line), start+excerptRunes)
-	text := strings.Join(strings.Fields(string(line[start:end])), " ")
-	if start > 0 {
-		text = "..." + text
-	}
-	if end < len(line) {
-		text += "..."
-	}
-	return text
-}
-
-// foldCase removes differences of case, as a node's search does.
-func foldCase(text string) string {
-	return strings.Map(func(r rune) rune { return unicode.ToLower(unicode.ToUpper(r)) }, text)
+	r.gaps[gap][namespace+"/"+name] = true
 }
 
 // readableScopes returns the keys and prefixes that grants allow to read. They are sorted, and don't overlap.
 func readableScopes(grants []access.Grant) (scopes []string) {
 	var granted []string
 	for _, grant := range grants {
-		if slices.Contains(grant.May, access.Read) {
-			granted = append(granted, grant.Keys...)
+		for _, key := range grant.Keys {
+			// A grant may stop at a sensitive prefix, and then doesn't allow to list the folder around it.
+			if grant.Covers(access.Need{Right: access.Read, Name: key, Prefix: isPrefixScope(key)}) {
+				granted = append(granted, key)
+			}
 		}
 	}
 	slices.Sort(granted)

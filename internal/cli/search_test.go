@@ -32,6 +32,7 @@ func TestSearchFindsNamesAndValuesInAllNamespaces(t *testing.T) {
 	got := g.want("search KAFKA-1", "", 0, "NAMESPACE")
 	wantRows(t, got,
 		"pay kafka-1/acks -",
+		"pay logo 1: \ufffdkafka-1",
 		"pay long 1: ..."+strings.Repeat("İ", 30)+"kafka-1"+strings.Repeat("z", 63)+"...",
 		"shop cart/app.yaml 3: brokers: Kafka-1:9092")
 	if got.err != "" {
@@ -41,6 +42,55 @@ func TestSearchFindsNamesAndValuesInAllNamespaces(t *testing.T) {
 		`{"namespace":"shop","key":"cart/app.yaml","line":3,"excerpt":"brokers: Kafka-1:9092"}`)
 	if got := g.want("search kafka-2", "", exitNotFound, "namespaces searched: 2"); got.out != "" {
 		t.Errorf("a search without matches prints %q, want nothing", got.out)
+	}
+}
+
+func TestSearchReadsFilesAsTheirReadersDo(t *testing.T) {
+	g := newAPIFixture(t)
+	for key, value := range map[string]string{
+		"a.yaml":       "db:\n  url: \"http://k\\xF6ln\"\n",
+		"b.json":       `{"db": {"url": "http:\/\/k\u00f6ln"}}`,
+		"c.toml":       "[db]\nurl = 'http://köln'\n",
+		"d.properties": "db.url=http\\://k\xf6\\\n  ln\n",
+		"e.env":        "\xff\xfed\x00b\x00.\x00u\x00r\x00l\x00=\x00h\x00t\x00t\x00p\x00:\x00/\x00/\x00k\x00\xf6\x00l\x00n\x00",
+	} {
+		g.want("put pay "+key+" -", value, 0, "")
+	}
+	const found = ": db.url=http://köln"
+	wantRows(t, g.want("search db.url=http://KÖLN", "", 0, ""), "pay a.yaml 2"+found, "pay b.json 1"+found,
+		"pay c.toml 2"+found, "pay d.properties 1"+found, "pay e.env 1"+found)
+	g.want("put pay log/level --value info", "", 0, "")
+	wantRows(t, g.want("search log.level", "", 0, ""), "pay log/level -")
+}
+
+func TestSearchNamesWhatItCannotRead(t *testing.T) {
+	g := newAPIFixture(t)
+	g.want("put pay logo -", "\xff", 0, "")
+	g.want("put pay a.yaml -", "a: [", 0, "")
+	g.want("put pay b.yaml -", "sops:\n  mac: ENC[AES256_GCM,data:BB]\n", 0, "")
+	g.want("put pay spring.env --value prod", "", 0, "")
+	for _, want := range []string{`encoding: "pay/logo"`, `names: "pay/a.yaml"`, `encrypted: "pay/b.yaml"`} {
+		g.want("search kafka", "", exitNotFound, want+"\n")
+	}
+}
+
+func TestSearchFindsWhatAChannelStillServes(t *testing.T) {
+	g := newAPIFixture(t)
+	g.want("put pay base/db --value old.internal", "", 0, "")
+	g.want("put pay prod/pool --value 1", "", 0, "")
+	g.want("channel set pay a --layer base/ --layer prod/", "", 0, "")
+	g.want("channel set pay b --prefix base/", "", 0, "")
+	g.want("rollout start pay a --now", "", 0, "")
+	g.want("rollout start pay b --now", "", 0, "")
+	wantRows(t, g.want("search old.internal", "", 0, ""), "pay base/db 1: old.internal")
+	g.want("put pay base/db --value new.internal", "", 0, "")
+	g.want("access set pay - --force", `{"rules": [{"who": ["token:app"], "may": ["read"], "keys": ["base/"]}],
+		"mode": "enforced"}`, 0, "")
+	for _, caller := range []string{"--admin", "--client-token-file app"} {
+		got := g.want("search old.internal "+caller, "", 0, "base/db (channel a, release a-r").out
+		if !strings.Contains(got, "base/db (channel b, ") || strings.Count(got, "1: old.internal") != 2 {
+			t.Errorf("search %s prints %q, want a row for each channel", caller, got)
+		}
 	}
 }
 
@@ -60,10 +110,10 @@ func TestSearchShowsNothingSensitive(t *testing.T) {
 	g.want("access set pay -", `{"sensitive": ["secrets/"],
 		"rules": [{"who": ["token:app"], "may": ["read"], "keys": ["secrets/db"]}]}`, 0, "")
 
-	// A node searches for the admin, and the command itself for a rule on a single key.
+	// The admin lists the keys, and the app reads the single key of its rule.
 	for _, caller := range []string{"--admin", "--client-token-file app"} {
 		wantRows(t, g.want("search db "+caller, "", 0, ""), "pay secrets/db -", "shop secrets/db 1: db=public")
-		g.want("search hunter2 "+caller, "", exitNotFound, "")
+		g.want("search hunter2 "+caller, "", exitNotFound, `their values are sensitive: "pay/secrets/db"`)
 		if got := g.want("search db -o json "+caller, "", 0, "db=public"); strings.Contains(got.out, "hunter2") {
 			t.Errorf("search %s prints %q, want no sensitive value", caller, got.out)
 		}
@@ -98,7 +148,7 @@ func TestSearchPagesAndStopsAtItsLimit(t *testing.T) {
 	}
 	g.save("many.env", lines.String())
 	g.want("import pay many.env", "", 0, "")
-	// The node's first page has no match.
+	// The first page has no match.
 	wantRows(t, g.want("search k10000", "", 0, ""), "pay k10000 -")
 	g.want("search k0", "", 0, "k09999")
 	got := g.want("search k", "", exitFailure, "search for a longer text")

@@ -118,9 +118,24 @@ export class ConfigReader {
     return this.#stopping.signal.aborted;
   }
 
-  /** @param {number} milliseconds */
-  async #pause(milliseconds) {
-    await sleep(Math.max(milliseconds, 1), null, { ref: false, signal: this.#stopping.signal }).catch(() => {});
+  /**
+   * Waits for a time, or until the reader stops. It ends early with the result of finished, if that comes first.
+   * @param {number} milliseconds
+   * @param {Promise<boolean>} [finished]
+   */
+  async #pause(milliseconds, finished) {
+    if (this.#stopped) {
+      return false;
+    }
+    // A sleep on the reader's own signal would keep its listener there after an early end.
+    const timer = new AbortController();
+    const end = () => {
+      this.#stopping.signal.removeEventListener('abort', end);
+      timer.abort();
+    };
+    this.#stopping.signal.addEventListener('abort', end);
+    const slept = sleep(Math.max(milliseconds, 1), false, { ref: false, signal: timer.signal }).catch(() => false);
+    return Promise.race([finished ?? slept, slept]).finally(end);
   }
 
   async #follow() {
@@ -253,10 +268,10 @@ export class ConfigReader {
   async #applyWhileReporting() {
     const state = this.#state;
     const applied = this.#tryApply().then(() => true);
-    let finished = await Promise.race([applied, this.#pause(1000)]);
+    let finished = await this.#pause(1000, applied);
     while (!finished && !this.#stopped) {
       await this.#request(state, 0).catch(() => {});
-      finished = await Promise.race([applied, this.#pause(1000)]);
+      finished = await this.#pause(1000, applied);
     }
   }
 

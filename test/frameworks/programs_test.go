@@ -107,15 +107,18 @@ func runBash(t *testing.T, dir string, _ []mergeCase) string {
 	return output(t, dir, "env", "-i", "HOME=/home/app", "bash", absolute(t, "testdata", "dotenv", "compare.bash"))
 }
 
-func runPython(t *testing.T, dir string, _ []mergeCase) string {
+// pipInstall returns a folder of bin/readers with a package of Python.
+func pipInstall(t *testing.T, name, version string) string {
 	harness.ExternalProgram(t, "Debian: python3", "python3", "--version")
+	return install(t, name+"-"+version, func(dir string) []string {
+		pip := harness.ExternalProgram(t, "Debian: python3-pip", "pip", "--version")
+		return []string{pip, "install", "--quiet", "--disable-pip-version-check", "--target", dir, name + "==" + version}
+	})
+}
+
+func runPython(t *testing.T, dir string, _ []mergeCase) string {
 	return output(t, dir, "python3", absolute(t, "testdata", "dotenv", "compare.py"),
-		install(t, "python-dotenv-"+pythonDotenv, func(dir string) []string {
-			pip := harness.ExternalProgram(t, "Debian: python3-pip", "pip", "--version")
-			return []string{
-				pip, "install", "--quiet", "--disable-pip-version-check", "--target", dir, "python-dotenv==" + pythonDotenv,
-			}
-		}))
+		pipInstall(t, "python-dotenv", pythonDotenv))
 }
 
 func runNode(t *testing.T, dir string, _ []mergeCase) string {

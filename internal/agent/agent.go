@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"os/signal"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/agent/verdict"
@@ -46,6 +48,9 @@ type Agent struct {
 
 	// lastRetriedError is the last error of a node after which the client tried again.
 	lastRetriedError atomic.Pointer[client.Error]
+
+	// ignoredHangup is set if the agent was started as by nohup, and its children must ignore SIGHUP too.
+	ignoredHangup bool
 
 	processes processes
 	terminal  terminal
@@ -108,15 +113,18 @@ func New(o Options, log *slog.Logger) (*Agent, error) {
 		}
 	}
 	a.request = request{
-		namespace: o.Namespace,
-		render:    o.Render,
-		withFiles: a.template != nil && a.template.readsFiles,
-		firstRead: o.FirstRead,
+		namespace:  o.Namespace,
+		render:     o.Render,
+		withFiles:  a.template != nil && a.template.readsFiles,
+		dotenvKeys: o.dotenvKeys(),
+		firstRead:  o.FirstRead,
 	}
 	a.copies = newCopies(o, a.request.source(), log)
 	if a.destination, err = newDestination(o); err != nil {
 		return nil, err
 	}
+	// A shell can't trap a signal that was ignored at its start, so a program that reloads on SIGHUP doesn't inherit that.
+	a.ignoredHangup = signal.Ignored(syscall.SIGHUP) && a.action.signal != syscall.SIGHUP
 	a.warnOfShellSyntax()
 	a.status.leave = a.verdicts.leave
 	return a, nil
@@ -124,8 +132,11 @@ func New(o Options, log *slog.Logger) (*Agent, error) {
 
 // Run follows the store until ctx ends, a stop signal arrives or the program exits. With
 // Options.Once, it returns after the first document.
-// It returns the program's exit code, or 0 without a program. Subscribe signals to Signals.
-func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Signal) (int, error) {
+// It returns the program's exit code, or 0 without a program. Subscribe signals to Signals, after New.
+func (a *Agent) Run(ctx context.Context, c *client.Client, signals chan os.Signal) (int, error) {
+	if a.ignoredHangup {
+		a.processes.hangups = signals
+	}
 	if err := a.startTracker(); err != nil {
 		return 0, err
 	}

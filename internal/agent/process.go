@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"slices"
 	"strings"
 	"sync"
@@ -36,11 +37,19 @@ type processes struct {
 	// byPID is non-nil if the agent is PID 1. reapOrphans then waits for all children, and exec.Cmd.Wait would
 	// race with it.
 	byPID map[int]*process
+	// hangups is the agent's subscription to SIGHUP if its children must ignore that signal, and otherwise nil.
+	hangups chan<- os.Signal
 }
 
 func (s *processes) start(cmd *exec.Cmd) (*process, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// A child inherits an ignored signal, but not a handled one. The agent handles SIGHUP at all other times, because
+	// the program may install a handler of its own.
+	if s.hangups != nil {
+		signal.Ignore(syscall.SIGHUP)
+		defer signal.Notify(s.hangups, syscall.SIGHUP)
+	}
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}

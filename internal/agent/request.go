@@ -24,6 +24,8 @@ type request struct {
 	render    client.RenderOptions
 	// withFiles is set if the template also needs the stored files; see formatWithFiles.
 	withFiles bool
+	// dotenvKeys are the files whose variables the program gets under their stored names; see withStoredNames.
+	dotenvKeys []string
 	// firstRead has the consistency of the first read. Later reads are linearizable.
 	firstRead client.ReadOptions
 }
@@ -48,13 +50,14 @@ func (q request) poll(ctx context.Context, c *client.Client, v client.Verdict, w
 		read = c.Poll
 	}
 	polled, err := read(ctx, q.namespace, q.polledOptions(), v)
-	if err != nil || !q.withFiles {
+	switch {
+	case err != nil || polled.ETag == v.ETag: // An unchanged response needs no second read.
 		return polled, err
-	}
-	if polled.ETag == v.ETag { // The files are unchanged, and so is the JSON document.
+	case len(q.dotenvKeys) > 0:
+		return q.withStoredNames(ctx, c, polled)
+	case !q.withFiles:
 		return polled, nil
-	}
-	if q.render.Channel == "" {
+	case q.render.Channel == "":
 		return q.withDocument(ctx, c, polled)
 	}
 	return q.withChannelDocument(ctx, c, polled, v)

@@ -23,7 +23,7 @@ const (
 
 // parseVariables converts a document in the format env to NAME=value pairs, and checks their size limits.
 func parseVariables(env []byte) ([]string, error) {
-	variables, err := document.ParseEnv(env)
+	variables, err := parseWithStoredNames(env)
 	if err != nil {
 		return nil, err
 	}

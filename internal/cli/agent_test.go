@@ -39,3 +39,20 @@ func TestRenderKeepsLoaderVariablesAndWarns(t *testing.T) {
 		}
 	}
 }
+
+func TestAgentPassesStoredNamesOfVariables(t *testing.T) {
+	g := newAPIFixture(t)
+	g.want("put pay base/.env -", "cluster.name=dev\nHEAP=1g\n", 0, "")
+	g.want("put pay prod/.env -", "cluster.name='a b'\n", 0, "")
+	g.want("put pay base/app.yaml -", "db: {pool: 8}\n", 0, "")
+	// A shell would drop the dotted name, so awk writes the file.
+	g.save("names.awk", `BEGIN { print ENVIRON["cluster.name"] "," ENVIRON["cluster_name"] "," ENVIRON["DB_POOL"] > "out" }`)
+	for keys, want := range map[string]string{
+		"--key .env": "a b,a b,\n", "--key app.yaml --key .env": "a b,a b,8\n", "--key app.yaml --key b.env": ",,8\n",
+	} {
+		g.want("agent pay --prefix base/ --overlay prod/ "+keys+" -- awk -f names.awk", "", 0, "")
+		if got := g.load("out"); got != want {
+			t.Errorf("with %s, the program got %q, want %q", keys, got, want)
+		}
+	}
+}

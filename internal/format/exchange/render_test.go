@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 func TestSpringRepositoryImportsAndRenders(t *testing.T) {
@@ -21,19 +21,20 @@ func TestSpringRepositoryImportsAndRenders(t *testing.T) {
 	}
 	want := `{"README.md":"# Shop","admin.yml":{"port":9090},"application.yml":[{"server.port":0},{"spring":{"profiles":"docker"}}],` +
 		`"orders.yml":[{"id":"${name}:${random.uuid}"},{"port":8081}]}` + "\n"
-	if got := render(t, s, config.RenderJSON); got != want {
+	if got := render(t, s, document.JSON); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
 
 func TestImportReadsWhatRenderWrites(t *testing.T) {
-	for written, read := range map[config.RenderFormat]Format{
+	for written, read := range map[document.Format]Format{
 		"env": Dotenv, "dotenv": Dotenv, "env-file": EnvFile, "properties": Properties,
 	} {
 		random, carried := rand.New(rand.NewPCG(3, 3)), 0
 		for range 1000 {
 			want := strings.TrimLeft(randomText(random, "\n"), "\ufeff") // render drops a byte order mark
-			text, err := config.Render([]*config.Entry{{Key: "A", Value: []byte(want), MediaType: plainText}}, "", written)
+			entries := []document.Part{{Key: "A", Value: []byte(want), MediaType: plainText}}
+			text, err := new(document.Workspace).Render(entries, document.RenderOptions{Format: written})
 			if err != nil {
 				continue // the format can't carry this value
 			}

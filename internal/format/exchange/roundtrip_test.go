@@ -11,7 +11,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 var allFormats = append(slices.Sorted(maps.Keys(parsers)), Directory)
@@ -131,7 +131,7 @@ func TestEveryFormatRoundTrips(t *testing.T) {
 			}
 			read := s.pairs()
 			if format == Nested { // it may store a string as JSON
-				if err := json.Unmarshal([]byte(render(t, s, config.RenderJSON)), &read); err != nil {
+				if err := json.Unmarshal([]byte(render(t, s, document.JSON)), &read); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -155,16 +155,16 @@ func randomDocument(random *rand.Rand, depth int) any {
 	return object
 }
 
-func render(t *testing.T, s *Source, format config.RenderFormat) string {
+func render(t *testing.T, s *Source, format document.Format) string {
 	t.Helper()
-	var entries []*config.Entry
+	var entries []document.Part
 	for _, i := range s.Items {
 		if i.Type == "" {
 			i.Type = GuessType(i.Key, i.Value)
 		}
-		entries = append(entries, &config.Entry{Key: i.Key, Value: i.Value, MediaType: i.Type})
+		entries = append(entries, document.Part{Key: i.Key, Value: i.Value, MediaType: i.Type})
 	}
-	text, err := config.Render(entries, "", format)
+	text, err := new(document.Workspace).Render(entries, document.RenderOptions{Format: format})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -174,8 +174,8 @@ func render(t *testing.T, s *Source, format config.RenderFormat) string {
 func TestNestedRoundTripsThroughRender(t *testing.T) {
 	for seed := range uint64(200) {
 		want := toJSON(t, map[string]any{"top": randomDocument(rand.New(rand.NewPCG(seed, 2)), 4)}) + "\n"
-		asYAML := render(t, mustRead(t, want, "f", Nested), config.RenderYAML)
-		if got := render(t, mustRead(t, asYAML, "f", Nested), config.RenderJSON); got != want {
+		asYAML := render(t, mustRead(t, want, "f", Nested), document.YAML)
+		if got := render(t, mustRead(t, asYAML, "f", Nested), document.JSON); got != want {
 			t.Errorf("seed %d: got %s, want %s", seed, got, want)
 		}
 	}

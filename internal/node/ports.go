@@ -103,6 +103,7 @@ func (c clusterView) Cluster(context.Context) (httpapi.ClusterStatus, error) {
 		Term:           s.Term,
 		CommitIndex:    s.CommitIndex,
 		AppliedIndex:   s.AppliedIndex,
+		Warning:        c.plaintextWarning(),
 	}
 	for _, m := range s.Members {
 		view.Members = append(view.Members, httpapi.ClusterMember{

@@ -179,6 +179,10 @@ func TestExistingStoreStaysOpenAndNamesPlaintextPorts(t *testing.T) {
 			c.startAll()
 			c.wantOpen(0)
 			c.await(0, 2, "/metrics", http.StatusOK, "\nconclave_plaintext_ports 3\n")
+			header, _ := c.call(0, http.MethodGet, "/v1/cluster?survey=1", "", http.StatusOK)
+			if got := header.Get("Conclave-Warning"); !strings.Contains(got, "without TLS (--http ") {
+				t.Errorf("the survey's warning = %q, want the ports without TLS", got)
+			}
 		})
 	}
 }

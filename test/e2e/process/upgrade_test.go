@@ -87,7 +87,8 @@ func startSteadyClient(t *testing.T, c *cluster) *steadyClient {
 			t.Errorf("Put(%s): %v", value, err)
 			return false
 		}
-		if entry, err := store.Get(ctx, namespace, "steady", client.ReadOptions{}); err != nil || string(entry.Value) != value {
+		entry, err := store.Get(ctx, namespace, "steady", client.ReadOptions{})
+		if err != nil || string(entry.Value) != value {
 			t.Errorf("Get = %+v, %v, want %s", entry, err, value)
 			return false
 		}

@@ -81,7 +81,7 @@ func TestACopySendsOnlyProbesWhileItsOriginalIsDown(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if hello, err := frame.Hello(); err != nil || hello.Purpose != wire.PurposeProbe {
+		if hello, _, err := frame.HelloGossip(); err != nil || hello.Purpose != wire.PurposeProbe {
 			t.Fatalf("the copy opened a %v connection: %v", hello.Purpose, err)
 		}
 	}

@@ -63,7 +63,7 @@ func relayPeerConnection(logsWork context.Context, conn net.Conn, target string)
 	if err != nil {
 		return
 	}
-	if hello, _ := frame.Hello(); hello.Purpose == wire.PurposeLog {
+	if hello, _, _ := frame.HelloGossip(); hello.Purpose == wire.PurposeLog {
 		if logsWork.Err() != nil {
 			return
 		}

@@ -274,7 +274,7 @@ func (c *cluster) fillForFloods() (before floodRevisions) {
 	before.many = manyKeys(tier.Size(10, 50), "old")
 	c.callAsAdmin("PUT /v1/channels/many/live", `{"prefix":"0/"}`)
 	c.callAsAdmin("POST /v1/rollouts/many/live", `{"action":"start"}`)
-	for i := range config.ChannelLimit(config.FeatureLevel) {
+	for i := range config.MaxChannels {
 		c.callAsAdmin(fmt.Sprint("PUT /v1/channels/long/c", i), largePolicy)
 	}
 	manyKeys(config.MaxRevisionChanges/1000, "new")
@@ -287,7 +287,7 @@ func (c *cluster) fillForFloods() (before floodRevisions) {
 		c.callAsAdmin("PUT /v1/kv/versions/k", numbered(i, 2000))
 		c.callAsAdmin(fmt.Sprintf("PUT /v1/kv/%s/k", numbered(i, config.MaxNamespaceBytes)), "v")
 	}
-	for i := range tier.Size(20, config.ReleaseLimit(config.FeatureLevel)) {
+	for i := range tier.Size(20, config.MaxReleases) {
 		c.callAsAdmin(fmt.Sprint("PUT /v1/releases/long/r", i), fmt.Sprintf(`{"prefix":%q}`, longKey(i%1000)))
 	}
 	for i := range tier.Size(20, config.MaxSchemas) {

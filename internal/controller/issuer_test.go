@@ -48,6 +48,7 @@ func (p *tokenPath) sync() {
 	eventually(p.t, func() string {
 		r := p.reconciler()
 		r.Now = func() time.Time { return time.Now().Add(p.ahead) }
+		r.signingKeys.last = plan.KeySetRead{} // This operator reads the real keys.
 		r.signingKeys.apiServer = discovery.NewDiscoveryClientForConfigOrDie(p.operatorConfig(operatorAccount)).RESTClient()
 		if _, err := r.Reconcile(p.t.Context(),
 			ctrl.Request{NamespacedName: client.ObjectKey{Namespace: p.namespace, Name: p.name}}); err != nil {

@@ -23,10 +23,11 @@ func TestStoreBelowMinLevelIsRaised(t *testing.T) {
 		spec v1.StoreSpec
 		want []string
 	}{
-		"empty spec":    {v1.StoreSpec{}, []string{raise}},
-		"spec says 5":   {v1.StoreSpec{FeatureLevel: new(int64(5))}, []string{raise}},
-		"with a quota":  {v1.StoreSpec{Quota: fixture.Quantity("8Mi")}, []string{raise, "quota to 8Mi"}},
-		"with versions": {v1.StoreSpec{History: v1.HistorySpec{Versions: new(int64(0))}}, []string{raise, "history.versions to 0"}},
+		"empty spec":   {v1.StoreSpec{}, []string{raise}},
+		"spec says 5":  {v1.StoreSpec{FeatureLevel: new(int64(5))}, []string{raise}},
+		"with a quota": {v1.StoreSpec{Quota: fixture.Quantity("8Mi")}, []string{raise, "quota to 8Mi"}},
+		"with versions": {v1.StoreSpec{History: v1.HistorySpec{Versions: new(int64(0))}},
+			[]string{raise, "history.versions to 0"}},
 	} {
 		t.Run(name+", pinned", func(t *testing.T) {
 			w := newWorld(t, 3)

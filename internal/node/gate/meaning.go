@@ -132,9 +132,9 @@ func (c *Call) probableMistakes(w writtenValue) (mistakes []string) {
 
 // typeChangeMistake describes a write that replaces JSON or YAML with text.
 func (c *Call) typeChangeMistake(w writtenValue) string {
-	if c.request.IsFormPut && kindOf(partOf(w.old)) == valuekind.String {
+	if kindOf(partOf(w.old)) == valuekind.String {
 		return fmt.Sprintf("stays a string, so it is stored as text, and loses the media type %s; "+
-			"for a quoted string or another kind, name the type in Content-Type", document.FileFormat(partOf(w.old)).MediaType())
+			"for a quoted string or another kind, name the type in Content-Type or --type", document.FileFormat(partOf(w.old)).MediaType())
 	}
 	return lostTypeMistake("loses", w.old.MediaType)
 }

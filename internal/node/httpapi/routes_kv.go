@@ -162,9 +162,11 @@ func (h *Handler) putKey(w http.ResponseWriter, r *http.Request, to target) erro
 	if err != nil {
 		return err
 	}
-	if result.Created() {
+	switch {
+	case mediaType != put.MediaType:
+	case result.Created():
 		warnOfUntypedValue(w.Header(), put, prefersKeep)
-	} else if mediaType == put.MediaType {
+	default:
 		to.call.WarnOfEarlierType(ctx, put, prefersKeep, result.Revision)
 	}
 	setMetaHeaders(w.Header(), metaOfWrite(result))

@@ -39,14 +39,36 @@ func TestCurlKeepsAStringAString(t *testing.T) {
 	}
 }
 
-func TestPutKeepsTheTypeOfAStringOnDemand(t *testing.T) {
+func TestPutKeepsTheTypeOfAFileOrACheckedString(t *testing.T) {
 	a := newAPI(t, nil)
 	a.do(jsonPut("/v1/schemas/pay/checked", `{"type":["string","number"]}`))
-	for key, header := range map[string][]string{"asked": {"Prefer: keep-type"}, "named.json": nil, "checked": nil} {
+	for _, key := range []string{"named.json", "checked"} {
 		a.do(upload(key, jsonMediaType, `"auto"`))
-		a.do(upload(key, textfile.FormType, "8", header...)).wantWarning(t, "was a string, and is a number now")
+		a.do(upload(key, textfile.FormType, "8")).wantWarning(t, "was a string, and is a number now")
 		a.do(getOf("/v1/kv/pay/"+key)).wantHeader(t, map[string]string{"Content-Type": jsonMediaType})
 	}
+}
+
+func TestPutWithKeepTypeKeepsTheKind(t *testing.T) {
+	a := newAPI(t, nil)
+	for key, value := range map[string]string{"debug": "true", "db": `{"a":1}`, "tag": `"1.9"`, "port": "80"} {
+		a.do(upload("base/"+key, jsonMediaType, value))
+	}
+	for key, value := range map[string]string{"prod/debug": "false", "prod/db": `{"b":2}`} {
+		a.do(upload(key, "text/plain", value, "Prefer: keep-type")).wantWarning(t, "")
+	}
+	a.do(upload("base/tag", "text/plain", "1.10", "Prefer: keep-type")).wantWarning(t, "stays a string")
+	a.do(upload("prod/port", "text/plain", "true", "Prefer: keep-type")).wantWarning(t, "overrides a number")
+	got := strings.TrimSpace(a.do(getOf("/v1/render/pay?prefix=base/&overlay=prod/")).body)
+	if want := `{"db":{"a":1,"b":2},"debug":false,"port":"true","tag":"1.10"}`; got != want {
+		t.Errorf("the render is %s, want %s", got, want)
+	}
+}
+
+func TestPutRefusesUTF16WithoutAMark(t *testing.T) {
+	a := newAPI(t, nil)
+	a.do(upload("a.json", jsonMediaType, "{\x00}\x00")).wantProblem(t, 400, "invalid_media_type")
+	a.do(upload("a.json", jsonMediaType, "\xff\xfe{\x00}\x00")).want(t, 201, "")
 }
 
 func TestPutWarnsOfATypeThatWasLostEarlier(t *testing.T) {

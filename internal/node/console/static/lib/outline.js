@@ -63,7 +63,8 @@ const SCALAR = RegExp(String.raw`${TRIPLE_QUOTED}|${QUOTED}|.*?(?=[ \t]#|$)`, 'm
 /** @type {[RegExp, Syntax][]} */
 const FILE_NAMES = [
   [/\.jsonc?$/i, 'json'], [/\.ya?ml$/i, 'yaml'], [/\.toml$/i, 'toml'], [/\.properties$/i, 'properties'],
-  [/\.env$|(^|\/)\.env\.[^/]*$/i, 'dotenv']
+  [/\.env$|(^|\/)(\.env[._-][^/]*|\.flaskenv|env[._-](example|sample|template|dist))$/i, 'dotenv'],
+  [/\.env[._-](example|sample|template|dist|defaults?|local|dev|development|test|staging|prod|production)$/i, 'dotenv']
 ];
 
 /**

@@ -130,9 +130,3 @@ func (t *Txn) freesSpace() bool {
 	puts := func(o Operation) bool { return o.Kind == OperationPut }
 	return !slices.ContainsFunc(t.Then, puts) && !slices.ContainsFunc(t.Else, puts)
 }
-
-// MaxLargeTxnOperations is MaxTxnOperations.
-const MaxLargeTxnOperations = MaxTxnOperations
-
-// EncodeAt is Encode.
-func (t *Txn) EncodeAt(uint64) ([]byte, error) { return t.Encode() }

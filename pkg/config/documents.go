@@ -8,14 +8,8 @@ import "github.com/conclave-dev/conclave/pkg/config/document"
 // MaxRenderBytes limits a render.
 const MaxRenderBytes = document.MaxRenderBytes
 
-// Formats of Render. Package document lists all of them.
-const (
-	RenderJSON = document.JSON
-	RenderYAML = document.YAML
-)
-
 type (
-	// RenderFormat is an output format of Render.
+	// RenderFormat is an output format of a render.
 	RenderFormat = document.Format
 	// RenderError names the keys that can't be rendered.
 	RenderError = document.RenderError
@@ -31,11 +25,6 @@ type (
 	Reserve = document.Reserve
 )
 
-// Render calls [document.Workspace.Render] without a memory limit.
-func Render(entries []*Entry, prefix string, format RenderFormat) ([]byte, error) {
-	return new(document.Workspace).Render(partsOf(entries), document.RenderOptions{Prefix: prefix, Format: format})
-}
-
 // MergePatch applies a merge patch within the store's MemoryOptions.
 func (s *Store) MergePatch(value []byte, mediaType string, patch []byte) ([]byte, error) {
 	return s.Workspace().MergePatch(value, mediaType, patch)
@@ -44,14 +33,6 @@ func (s *Store) MergePatch(value []byte, mediaType string, patch []byte) ([]byte
 // Workspace returns a workspace within the store's MemoryOptions.
 func (s *Store) Workspace() *document.Workspace {
 	return &document.Workspace{Reserve: s.memory.Reserve}
-}
-
-func partsOf(entries []*Entry) []document.Part {
-	parts := make([]document.Part, len(entries))
-	for i, e := range entries {
-		parts[i] = partOf(e)
-	}
-	return parts
 }
 
 // LayerOf returns the entries under a prefix as a layer of a document.

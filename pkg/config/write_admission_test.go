@@ -85,7 +85,7 @@ func TestLargeDocumentsNeedAReservation(t *testing.T) {
 		schema.Namespace, write.Namespace = "checked", "checked"
 		fake.Apply(&schema)
 		_, errs["put"] = store.Put(t.Context(), write)
-		_, errs["patch"] = store.MergePatch(value, write.MediaType, []byte("{}"))
+		_, errs["patch"] = store.MergePatch(value, write.MediaType, []byte("[]"))
 		_, errs["render"] = store.Workspace().Render([]document.Part{{Key: "a", Value: value, MediaType: typeJSON}},
 			document.RenderOptions{Prefix: "", Format: document.YAML})
 		for what, err := range errs {

@@ -115,7 +115,8 @@ func TestDetachFreesTheMemoryOfNetHTTP(t *testing.T) {
 	served, detached := bytesPerConnection(t, idle, count), bytesPerConnection(t, waitsAfterRead, count)
 	const buffers = 8 << 10 // net/http has two of 4 KiB for each connection.
 	if detached > served-buffers {
-		t.Errorf("a detached connection needs %d bytes, want %d fewer than the %d in net/http", detached, buffers, served)
+		t.Errorf("a detached connection needs %d bytes, want %d fewer than the %d in net/http",
+			detached, buffers, served)
 	}
 	// A buffer or a stack that stayed behind would add at least twice this.
 	const noise = 2 << 10

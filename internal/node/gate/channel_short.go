@@ -83,6 +83,7 @@ func (c *Call) admitWithoutChannel(ctx context.Context, key rendercache.Key, nam
 	lacksPermission := c.decision == denied && c.authErr == nil
 	if denial, ok := errors.AsType[*problem.Error](err); ok && lacksPermission {
 		denial.Detail += fmt.Sprintf("; if channel %s exists, read on its layers is enough", name)
+		denial.Advice = "" // Its rule would open more than the layers.
 	}
 	return err
 }

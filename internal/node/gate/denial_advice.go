@@ -18,7 +18,8 @@ func adviseRule(policy *access.Policy, unmet []access.Need) string {
 	namespace := unmet[0].Namespace
 	rule := access.Rule{Who: []string{access.Anonymous}, May: []access.Right{access.Read}}
 	for _, need := range unmet {
-		if need.Right != access.Read || namespace == "" || need.Namespace != namespace || len(policy.Sensitive(need)) > 0 {
+		readsNamespace := need.Right == access.Read && namespace != "" && need.Namespace == namespace
+		if !readsNamespace || len(policy.Sensitive(need)) > 0 {
 			return ""
 		}
 		if need.Prefix && need.Name != "" && !strings.HasSuffix(need.Name, "/") {
@@ -38,8 +39,8 @@ func adviseRule(policy *access.Policy, unmet []access.Need) string {
 		keys = append(keys, quoteYAML(key))
 	}
 	text := fmt.Sprintf("{who: [anonymous], may: [read], keys: [%s]}", strings.Join(keys, ", "))
-	return fmt.Sprintf("To let anybody read this, merge this rule into the spec of the RaftCluster, and keep its other rules: "+
-		"store: {namespaces: [{name: %s, rules: [%s]}]} "+
+	return fmt.Sprintf("To let anybody read this, merge this rule into the spec of the RaftCluster, "+
+		"and keep its other rules: store: {namespaces: [{name: %s, rules: [%s]}]} "+
 		"Without Kubernetes, add the rule with conclave access edit %s.", quoteYAML(namespace), text, namespace)
 }
 

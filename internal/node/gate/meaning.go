@@ -134,7 +134,8 @@ func (c *Call) probableMistakes(w writtenValue) (mistakes []string) {
 func (c *Call) typeChangeMistake(w writtenValue) string {
 	if kindOf(partOf(w.old)) == valuekind.String {
 		return fmt.Sprintf("stays a string, so it is stored as text, and loses the media type %s; "+
-			"for a quoted string or another kind, name the type in Content-Type or --type", document.FileFormat(partOf(w.old)).MediaType())
+			"for a quoted string or another kind, name the type in Content-Type or --type",
+			document.FileFormat(partOf(w.old)).MediaType())
 	}
 	return lostTypeMistake("loses", w.old.MediaType)
 }

@@ -47,7 +47,8 @@ func readsOf(folder, name, channel string) []request {
 	for _, target := range []string{
 		"kv/pay/{folder}{name}", "kv/pay/{folder}{name}?revision=1", "kv/pay/{folder}{name}?release=v1",
 		"history/pay/{folder}{name}", "keys/pay?values=1&prefix={folder}", "keys/pay?values=1&prefix={folder}&search=e",
-		"keys/pay?values=1&prefix={folder}&release=v1", "render/pay?prefix={folder}", "render/pay?prefix={folder}&key={name}",
+		"keys/pay?values=1&prefix={folder}&release=v1", "render/pay?prefix={folder}",
+		"render/pay?prefix={folder}&key={name}",
 		"render/pay?prefix=demo/none/&overlay={folder}", "render/pay?prefix={folder}&release=v1",
 		"render/pay?prefix={folder}&channel={channel}", "watch/pay?initial=1&prefix={folder}",
 		"diff/pay?from=0&prefix={folder}", "diff/pay?from=0&to-release=v1&prefix={folder}",
@@ -68,11 +69,14 @@ func TestRuleForAnonymousStopsAtSensitivePrefix(t *testing.T) {
 		}
 		for _, target := range []string{
 			"activity?values=1&events=1", "activity?values=1&namespace=pay&prefix=demo/", "channels", "namespaces",
-			"channels/pay?prefix=demo/", "releases/pay?prefix=demo/", "revisions/pay?prefix=demo/", "readers/pay?prefix=demo/",
-			"render/pay?channel=live", "render/pay?prefix=demo/&key=passwor", "render/pay?prefix=demo/&key=greeting&explain=1",
+			"channels/pay?prefix=demo/", "releases/pay?prefix=demo/", "revisions/pay?prefix=demo/",
+			"readers/pay?prefix=demo/",
+			"render/pay?channel=live", "render/pay?prefix=demo/&key=passwor",
+			"render/pay?prefix=demo/&key=greeting&explain=1",
 		} {
 			got := a.do(as(token, getOf("/v1/"+target)))
-			if strings.Contains(got.body, "hunter2") || (got.status == 200 && strings.Contains(got.content(), "password")) {
+			namesKey := got.status == 200 && strings.Contains(got.content(), "password")
+			if namesKey || strings.Contains(got.body, "hunter2") {
 				t.Errorf("%s: got %s, want nothing of the sensitive key", got.request.describe(), got.content())
 			}
 		}
@@ -116,7 +120,9 @@ func TestNewSensitivePrefixEndsAnonymousWatchAndWait(t *testing.T) {
 		enclosing := a.watch(t, getOf("/v1/watch/pay?prefix=demo/"+from))
 		beside := a.watch(t, getOf("/v1/watch/pay?prefix=demo/public/"+from))
 		wait := a.watch(t, getOf("/v1/kv/pay/demo/password?wait=10m", `If-None-Match: "0"`))
-		a.commitUnseen(func() { a.setAccess("pay", access.Document{Rules: rules, Sensitive: []string{"demo/password"}}) })
+		a.commitUnseen(func() {
+			a.setAccess("pay", access.Document{Rules: rules, Sensitive: []string{"demo/password"}})
+		})
 		a.put("demo/password", "hunter2") // Both revisions appear together.
 		enclosing.want("bye forbidden")
 		beside.want()
@@ -145,7 +151,8 @@ func TestAdvisedRuleAllowsTheRead(t *testing.T) {
 		reads = append(reads, read{getOf("/v1/kv/" + namespace + "/a"), namespace, []string{"a"}})
 	}
 	for _, key := range []string{
-		"demo/greeting", "010", "null", "it's", `"a\b"`, "a], may: [write", "a: b #c", " <&> ", "grüße", "a\u2028b\u202e",
+		"demo/greeting", "010", "null", "it's", `"a\b"`, "a], may: [write", "a: b #c",
+		" <&> ", "grüße", "a\u2028b\u202e",
 	} {
 		reads = append(reads, read{getOf("/v1/kv/pay/" + url.PathEscape(key)), "pay", []string{key}})
 	}
@@ -161,7 +168,8 @@ func TestAdvisedRuleAllowsTheRead(t *testing.T) {
 		want := []map[string]any{{"name": r.namespace, "rules": []any{
 			map[string]any{"who": []any{"anonymous"}, "may": []any{"read"}, "keys": anyList(r.keys)},
 		}}}
-		if err := yaml.UnmarshalStrict([]byte(text), &spec); err != nil || !reflect.DeepEqual(spec.Store.Namespaces, want) {
+		err := yaml.UnmarshalStrict([]byte(text), &spec)
+		if err != nil || !reflect.DeepEqual(spec.Store.Namespaces, want) {
 			t.Fatalf("%s: the advice %q gives %v, %v; want %v", r.describe(), text, spec, err, want)
 		}
 		rules, _ := json.Marshal(map[string]any{"rules": want[0]["rules"]})
@@ -192,6 +200,7 @@ func TestNoRuleIsAdvisedForWritesOrSensitiveKeys(t *testing.T) {
 		getOf("/v1/render/shop?prefix=app/&overlay=db/"), getOf("/v1/keys/pay?prefix=db"), getOf("/v1/kv/pay/a*"),
 		getOf("/v1/usage"), getOf("/v1/settings/pay"), getOf("/v1/access/pay"), getOf("/v1/cluster"),
 		jsonPost("/v1/batch", `{"items":[{"namespace":"pay","key":"a"},{"namespace":"web","key":"a"}]}`),
+		getOf("/v1/render/pay?channel=live"),
 		revertPost("?dry-run=1", "1"), as(appToken, getOf("/v1/kv/pay/a")), as("wrong", getOf("/v1/kv/pay/a")),
 	}
 	for _, q := range validRequests() {

@@ -171,7 +171,7 @@ func schemaCases() []statusCase {
 		{name: "attach", request: put("{}"), status: 201},
 		{name: "attach another", request: put("{}"), status: 200, prepare: attach},
 		{name: "detach", request: gone, status: 204, prepare: attach},
-		{name: "attach an older draft", request: put(`{"$schema":"http://json-schema.org/draft-07/schema#"}`), status: 201},
+		{name: "draft 7", request: put(`{"$schema":"http://json-schema.org/draft-07/schema#"}`), status: 201},
 		failure("attach when there are too many", outcome(config.OutcomeTooMany),
 			put("{}"), 507, "too_many", "rejected", false),
 		failure("attach beside others", outcome(config.OutcomeSchemaRace), put("{}"), 503, "schema_race", "rejected", true),

@@ -196,7 +196,8 @@ export function readersOf(namespace, path, namespaceRules, clusterRules) {
     return who.flatMap((subject) => {
       // A rule for anonymous stops at each sensitive prefix, unless its key lies inside that prefix.
       const stopsAt = subject === 'anonymous' ? namespaceRules.sensitive : [];
-      const usable = keys.filter((key) => stopsAt.every((prefix) => !path.startsWith(prefix) || key.startsWith(prefix)));
+      const usable = keys.filter((key) =>
+        stopsAt.every((prefix) => !path.startsWith(prefix) || key.startsWith(prefix)));
       const coversPath = usable.some((key) => covers(key, path));
       const only = coversPath ? [] : usable.filter((key) => covers(path, key));
       if (!coversPath && only.length === 0) return [];

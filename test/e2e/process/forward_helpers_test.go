@@ -17,9 +17,11 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
 	"github.com/conclave-dev/conclave/internal/pki"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/test/harness/oldstore"
 )
 
-const tlsClusterID = "f0f0f0f0f0f0f0f0f0f0f0f0f0f0f0f0"
+// tlsClusterID is the cluster ID in the certificates. It is the ID that newClusterIn gives a cluster.
+const tlsClusterID = oldstore.ClusterID
 
 // A tlsPartition is a partialPartition whose members serve HTTPS and verify ServiceAccount tokens.
 type tlsPartition struct {

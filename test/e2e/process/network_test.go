@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -86,12 +87,13 @@ func (net *network) run(name string, args ...string) {
 	run(net.t, name, args...)
 }
 
-// newClusterIn is like newExposedCluster, but the nodes accept the lack of TLS, and their store is open.
+// newClusterIn is like newExposedCluster, but the cluster already exists, so it needs no TLS and its store is open.
+// --initial-access-mode would open it too, but takes a revision at a moment that tests can't predict.
 func newClusterIn(t *testing.T, net *network, flags ...string) *cluster {
 	t.Helper()
-	// A file lets the latest release ignore a setting that it doesn't know.
-	config := backupTestFile(t, "{insecure: true, optional-settings: [insecure], initial-access-mode: open}")
-	return newExposedCluster(t, net, append([]string{"--config", config}, flags...)...)
+	c := newExposedCluster(t, net, flags...)
+	c.formAt(feature.MinLevel)
+	return c
 }
 
 // newExposedCluster configures one node on each host of the network, and starts none.

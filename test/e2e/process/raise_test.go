@@ -14,16 +14,24 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
+// formAt writes the data directories of a cluster that exists, and has an unused store of a feature level.
+func (c *cluster) formAt(level uint64) {
+	c.t.Helper()
+	var members []oldstore.Member
+	for _, n := range c.nodes {
+		members = append(members, oldstore.Member{Name: n.name, Address: n.peer, Dir: n.dir})
+	}
+	oldstore.Write(c.t, members, level)
+}
+
 // startReleasedAt starts the latest release on all nodes, with a store of a feature level.
 func (c *cluster) startReleasedAt(t *testing.T, level uint64) {
 	t.Helper()
-	var members []oldstore.Member
 	for _, n := range c.nodes {
 		n.program = releasedNode(t)
-		members = append(members, oldstore.Member{Name: n.name, Address: n.peer, Dir: n.dir})
 	}
 	if level < feature.MinLevel {
-		oldstore.Write(t, members, level)
+		c.formAt(level)
 	}
 	c.start()
 	c.awaitReady()

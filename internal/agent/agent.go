@@ -123,7 +123,8 @@ func New(o Options, log *slog.Logger) (*Agent, error) {
 	if a.destination, err = newDestination(o); err != nil {
 		return nil, err
 	}
-	// A shell can't trap a signal that was ignored at its start, so a program that reloads on SIGHUP doesn't inherit that.
+	// A shell can't trap a signal that was ignored at its start, so a program that reloads on SIGHUP must not
+	// inherit that.
 	a.ignoredHangup = signal.Ignored(syscall.SIGHUP) && a.action.signal != syscall.SIGHUP
 	a.warnOfShellSyntax()
 	a.status.leave = a.verdicts.leave

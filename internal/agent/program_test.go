@@ -41,7 +41,8 @@ func TestProgramInheritsAnIgnoredHangup(t *testing.T) {
 	signals := make(chan os.Signal, 1)
 	for onChange, want := range map[string]int{"nothing": 0, "signal:HUP": 128 + int(syscall.SIGHUP)} {
 		signal.Ignore(syscall.SIGHUP) // as under nohup
-		a, err := build(Options{To: t.TempDir() + "/out", OnChange: onChange, Program: []string{"sh", "-c", "kill -HUP $$"}})
+		program := []string{"sh", "-c", "kill -HUP $$"}
+		a, err := build(Options{To: t.TempDir() + "/out", OnChange: onChange, Program: program})
 		must(t, err)
 		signal.Notify(signals, syscall.SIGHUP)
 		c := serveRender(t, `{"a":1}`)

@@ -46,7 +46,8 @@ func TestAgentPassesStoredNamesOfVariables(t *testing.T) {
 	g.want("put pay prod/.env -", "cluster.name='a b'\n", 0, "")
 	g.want("put pay base/app.yaml -", "db: {pool: 8}\n", 0, "")
 	// A shell would drop the dotted name, so awk writes the file.
-	g.save("names.awk", `BEGIN { print ENVIRON["cluster.name"] "," ENVIRON["cluster_name"] "," ENVIRON["DB_POOL"] > "out" }`)
+	g.save("names.awk",
+		`BEGIN { print ENVIRON["cluster.name"] "," ENVIRON["cluster_name"] "," ENVIRON["DB_POOL"] > "out" }`)
 	for keys, want := range map[string]string{
 		"--key .env": "a b,a b,\n", "--key app.yaml --key .env": "a b,a b,8\n", "--key app.yaml --key b.env": ",,8\n",
 	} {

@@ -181,7 +181,8 @@ func (r *searchRun) searchChannels(ctx context.Context, namespace, scope string)
 			releases = append(releases, channel.Rollout.Release)
 		}
 		for _, release := range slices.DeleteFunc(releases, func(name string) bool { return name == "" }) {
-			err := r.searchRelease(ctx, searchMatch{Namespace: namespace, Channel: channel.Name, Release: release}, scope)
+			place := searchMatch{Namespace: namespace, Channel: channel.Name, Release: release}
+			err := r.searchRelease(ctx, place, scope)
 			if command.Denied(err) || errors.Is(err, client.CodeInvalid) {
 				r.addGap(gapRelease, namespace, channel.Name)
 			} else if err != nil {

@@ -6,6 +6,7 @@
 //
 // testdata/answers has each reader's verdicts on the first sets, so go test needs no reader.
 // The release tier runs the readers themselves, the recipes of the manual, and clients from openapi-generator.
+// It also checks that PyYAML and SnakeYAML read the same values from renders, patches and exports.
 // After a change to a generator or to a render's bytes, record the verdicts again:
 //
 //	CONCLAVE_TIER=release go test -timeout 1h ./test/frameworks -run RealReaders -record

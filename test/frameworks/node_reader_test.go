@@ -30,7 +30,8 @@ const reader = new ConfigReader('pay', 'live', '', (release) => {
   if (release === 100) reader.stop().then(() => { console.log('stopped'); clearInterval(keepAlive); });
 }, { name: 'a' });
 reader.start();`
-	if got := output(t, absolute(t, "..", "..", "examples"), node, "--input-type=module", "-e", program); got != "stopped\n" {
+	got := output(t, absolute(t, "..", "..", "examples"), node, "--input-type=module", "-e", program)
+	if got != "stopped\n" {
 		t.Errorf("after 100 quick releases, the reader printed %q, want no warning", got)
 	}
 }

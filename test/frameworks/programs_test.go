@@ -112,7 +112,8 @@ func pipInstall(t *testing.T, name, version string) string {
 	harness.ExternalProgram(t, "Debian: python3", "python3", "--version")
 	return install(t, name+"-"+version, func(dir string) []string {
 		pip := harness.ExternalProgram(t, "Debian: python3-pip", "pip", "--version")
-		return []string{pip, "install", "--quiet", "--disable-pip-version-check", "--target", dir, name + "==" + version}
+		requirement := name + "==" + version
+		return []string{pip, "install", "--quiet", "--disable-pip-version-check", "--target", dir, requirement}
 	})
 }
 

@@ -33,8 +33,9 @@ func trickyFields() map[string]any {
 			}
 		}
 	}
-	for text := range strings.SplitSeq("|~|null|NULL|y|No|on|OFF|True|=|<<|.inf|-.Inf|.NaN|inf|22:22|1:30.5|190:20:30|1_000|"+
-		"0755|08080|1.10|1e-05|1.5e3|0o17|0x1F|30s|1d|2024-01-31|2024-1-3 1:02:03 -5|2024-01-31T10:00:00Z|a: b|a #b|- a|"+
+	for text := range strings.SplitSeq("|~|null|NULL|y|No|on|OFF|True|=|<<|.inf|-.Inf|.NaN|inf|22:22|1:30.5|"+
+		"190:20:30|1_000|0755|08080|1.10|1e-05|1.5e3|0o17|0x1F|30s|1d|2024-01-31|2024-1-3 1:02:03 -5|"+
+		"2024-01-31T10:00:00Z|a: b|a #b|- a|"+
 		"*a|!a|@a|%a|`a|{a}|? a|a\nb\n|a\tb| a|é😀|\x7f|\u0085|\u00a0|\u2028|\ufeff|---", "|") {
 		fields[text] = text
 	}
@@ -62,7 +63,9 @@ func writeYAML(t *testing.T, fields map[string]any) map[string][]byte {
 	check(t, err)
 	exported, err := exchange.JSONToYAML(text)
 	check(t, err)
-	return map[string][]byte{"file": rendered.Bytes, "keys": merged[0].Value, "patch": patched.Value, "export": exported}
+	return map[string][]byte{
+		"file": rendered.Bytes, "keys": merged[0].Value, "patch": patched.Value, "export": exported,
+	}
 }
 
 // describeScalar returns a name or a value as testdata/snakeyaml/Read.java prints it.

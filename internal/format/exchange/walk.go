@@ -26,8 +26,8 @@ var volumeInternal = regexp.MustCompile(`^\.\.(data|data_tmp|\d[\d_.]*)$`)
 
 // leftoverName matches the files that macOS, Windows and KDE add to a folder, and the backups, swap files and locks
 // of Vim, Emacs, Kate and office programs.
-var leftoverName = regexp.MustCompile(`(?i)^(\.DS_Store|\._.+|(eh)?thumbs\.db|desktop\.ini|.+:Zone\.Identifier|\.directory|` +
-	`.+~|\..+\.(sw[m-p]|kate-swp)|#.+#|\.#.+|\.~lock\..+#|~\$.+)$`)
+var leftoverName = regexp.MustCompile(`(?i)^(\.DS_Store|\._.+|(eh)?thumbs\.db|desktop\.ini|.+:Zone\.Identifier|` +
+	`\.directory|.+~|\..+\.(sw[m-p]|kate-swp)|#.+#|\.#.+|\.~lock\..+#|~\$.+)$`)
 
 // isLeftover reports whether a key is named like a file that an editor or an operating system leaves behind.
 func isLeftover(key string) bool { return leftoverName.MatchString(path.Base(key)) }

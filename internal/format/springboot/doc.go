@@ -6,5 +6,5 @@
 //
 // It never parses a file. The bytes of released renders depend on its results, so those must not change.
 //
-// pkg/config/document and internal/format/filepatch call it.
+// pkg/config/document, internal/format/filepatch and internal/format/layered call it.
 package springboot

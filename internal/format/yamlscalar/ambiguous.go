@@ -32,7 +32,8 @@ var ambiguous = []struct {
 var (
 	octal         = regexp.MustCompile(`^[-+]?0+[1-7][0-7]+$`)
 	paddedDecimal = regexp.MustCompile(`^[-+]?0[0-7]*[89][0-9]*$`)
-	onlyYAML11    = regexp.MustCompile(`^([yYnN]|[Yy]es|YES|[Nn]o|NO|[Oo]n|ON|[Oo]ff|OFF|[-+]?[1-9][0-9_]*(:[0-5]?[0-9])+)$`)
+	onlyYAML11    = regexp.MustCompile(
+		`^([yYnN]|[Yy]es|YES|[Nn]o|NO|[Oo]n|ON|[Oo]ff|OFF|[-+]?[1-9][0-9_]*(:[0-5]?[0-9])+)$`)
 )
 
 // IsOctal reports whether a plain scalar is like 0755, which YAML 1.1 reads as octal and YAML 1.2 as decimal.

@@ -50,14 +50,16 @@ func TestRenderFileOverridesOtherSpellings(t *testing.T) {
 		name, base, overlay, want string
 		warns                     bool
 	}{
-		{"application.yaml", "db: {host: a}\ndb.pool: 8", "db: {pool: 32}", "db:\n  host: a\n  pool: 32\ndb.pool: 32\n", false},
+		{"application.yaml", "db: {host: a}\ndb.pool: 8", "db: {pool: 32}",
+			"db:\n  host: a\n  pool: 32\ndb.pool: 32\n", false},
 		{"application.yaml", "max-size: 1", "maxSize: 2", "max-size: 2\nmaxSize: 2\n", false},
 		{"a.yaml", "spring.x: 1\nmax-size: 1", "maxSize: 2", "spring.x: 1\nmax-size: 2\nmaxSize: 2\n", false},
 		{"application.properties", "max-size=1", "maxSize=2", "max-size=2\nmaxSize=2\n", false},
 		{"a.yaml", "db: {pool: 8}", "db.pool: 32", "db:\n  pool: 32\ndb.pool: 32\n", false},
 		{"a.yaml", "h[0]: a\nh[1]: b", "h: [c]", "h: [c]\n", false},
 		{"a.yaml", "h[0]: a\nh[1]: b", "h: []", "h: []\n", false},
-		{"appsettings.json", `{"Db":{"Pool":8}}`, `{"db:pool":32}`, "{\n  \"Db\": {\n    \"Pool\": 32\n  }\n}\n", false},
+		{"appsettings.json", `{"Db":{"Pool":8}}`, `{"db:pool":32}`,
+			"{\n  \"Db\": {\n    \"Pool\": 32\n  }\n}\n", false},
 		// To other readers, these are two fields.
 		{"a.yaml", "http_proxy: a", "HTTP_PROXY: b", "http_proxy: a\nHTTP_PROXY: b\n", true},
 		{"values.yaml", "a.b: 1", "a: {b: 2}", "a.b: 1\na:\n  b: 2\n", true},

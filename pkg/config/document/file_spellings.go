@@ -93,11 +93,11 @@ func laterDuplicates(fields []flatField) (duplicates []*tree.Node) {
 	for _, field := range fields {
 		name := dotnetName(field.name)
 		earlier := first[name]
-		switch {
-		case name == "":
-		case earlier == nil:
+		if name != "" && earlier == nil {
 			first[name] = field.Node
-		case earlier.Kind == field.Kind && earlier.Text == field.Text && earlier.From.Precedence != field.From.Precedence:
+		}
+		isCopy := earlier != nil && earlier.Kind == field.Kind && earlier.Text == field.Text
+		if isCopy && earlier.From.Precedence != field.From.Precedence {
 			duplicates = append(duplicates, field.Node)
 		}
 	}

@@ -196,7 +196,7 @@ func TestFileWarnings(t *testing.T) {
 	for want, sources := range map[string][]document.Part{
 		`key "b/x.conf" replaces the earlier sources whole`:     files("a/x.conf", "1", "b/x.conf", "2"),
 		`key "b.env" line 1: the variable matches no field`:     files("a.yaml", "db: {host: a}", "b.env", "DB_USER=b"),
-		`key "b.yaml" line 1: another source spells this field`: files("a.yaml", "c: {}\na.B: 1", "b.yaml", "a: {b: 2}"),
+		`key "b.yaml" line 1: another source spells this field`: files("a.yaml", "a.B: 1", "b.yaml", "a: {b: 2}"),
 		`key "b.yaml" line 1: another source writes this list`:  files("a.yaml", "l: [a, b]", "b.yaml", "l[0]: z"),
 	} {
 		if got, err := renderFile(sources, fileOptions{}); err != nil || len(got.Warnings) != 1 ||

@@ -81,7 +81,8 @@ var controlPlane = Rules{
 		May: slices.Concat([]string{"std", "./api/v1", "./internal/controller/resources",
 			"./internal/admin", "./internal/pki", "./internal/controller/lease",
 			"./internal/controller/declared", "./pkg/access", "./pkg/client",
-			"./internal/controller/plan", "./internal/controller/silence", "./internal/diskkey"}, kubernetes, prometheus, goroutines),
+			"./internal/controller/plan", "./internal/controller/silence", "./internal/diskkey"},
+			kubernetes, prometheus, goroutines),
 		Never: []Ban{
 			{slices.Concat(consensus, storePackages), remoteOnly},
 			{badger, remoteOnly},

@@ -27,7 +27,7 @@ var testSupport = Rules{
 	"test/sim": {
 		May: slices.Concat([]string{"std", "./pkg/raft", "./pkg/raft/replica",
 			"./internal/rafttest", "./pkg/config", "./test/e2e/history",
-			"./pkg/access"}, goroutines),
+			"./pkg/access", "./internal/feature"}, goroutines),
 		Never: []Ban{{network, "the network is simulated"}, {badger, "the disk is simulated"}},
 	},
 	"test/sim/mutants": {

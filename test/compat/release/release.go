@@ -20,32 +20,25 @@ type Release struct {
 	Level uint64
 }
 
-// The releases.
-var (
-	V010  = Release{"0.1.0", "47f964031892024c4b683234e8b36ef60846601f", 1}
-	V020  = Release{"0.2.0", "cb7a05bbc0bc41c40de417f6b8c7036bd7e7cf02", 4}
-	V030  = Release{"0.3.0", "fd9ea61124434ec2904e151ffae693b01514b107", 5}
-	V040  = Release{"0.4.0", "fb3cae3eecf8629933ddcabde47317816a344e02", 6}
-	V050  = Release{"0.5.0", "fa75a137ce82b1d163586251a3cbae37e3a6fbf4", 7}
-	V060  = Release{"0.6.0", "e7cf30fdd0cbe554541b5bedbd728a91ad66b032", 8}
-	V070  = Release{"0.7.0", "a00e0cf9d9816e44eb02d94619b7e36f06883bfc", 8}
-	V080  = Release{"0.8.0", "9282f4e1e532a1b1b46bdb5ed741ee64b24a00a2", 8}
-	V090  = Release{"0.9.0", "6b7dcd9b7a483cb874cc70a475b8476fe52c5e75", 8}
-	V0100 = Release{"0.10.0", "39d7f3fe39f4df9da9c45395b1d70a65e8cd7b33", 9}
-	V0110 = Release{"0.11.0", "41ff4234dfc8971c240e8265de212ba6849db9d8", 9}
-	V0120 = Release{"0.12.0", "801d97fe8aeda840fa199e8fae03259f277c34d7", 9}
-	// All lists them, oldest first.
-	All = []Release{V010, V020, V030, V040, V050, V060, V070, V080, V090, V0100, V0110, V0120}
-)
+// All lists the releases, oldest first. Tests run only the last one's programs.
+var All = []Release{
+	{"0.1.0", "47f964031892024c4b683234e8b36ef60846601f", 1},
+	{"0.2.0", "cb7a05bbc0bc41c40de417f6b8c7036bd7e7cf02", 4},
+	{"0.3.0", "fd9ea61124434ec2904e151ffae693b01514b107", 5},
+	{"0.4.0", "fb3cae3eecf8629933ddcabde47317816a344e02", 6},
+	{"0.5.0", "fa75a137ce82b1d163586251a3cbae37e3a6fbf4", 7},
+	{"0.6.0", "e7cf30fdd0cbe554541b5bedbd728a91ad66b032", 8},
+	{"0.7.0", "a00e0cf9d9816e44eb02d94619b7e36f06883bfc", 8},
+	{"0.8.0", "9282f4e1e532a1b1b46bdb5ed741ee64b24a00a2", 8},
+	{"0.9.0", "6b7dcd9b7a483cb874cc70a475b8476fe52c5e75", 8},
+	{"0.10.0", "39d7f3fe39f4df9da9c45395b1d70a65e8cd7b33", 9},
+	{"0.11.0", "41ff4234dfc8971c240e8265de212ba6849db9d8", 9},
+	{"0.12.0", "801d97fe8aeda840fa199e8fae03259f277c34d7", 9},
+}
 
 // Last returns the newest release.
 func Last() Release {
 	return All[len(All)-1]
-}
-
-// Older returns the releases before the newest, oldest first.
-func Older() []Release {
-	return All[:len(All)-1]
 }
 
 // Source extracts the released source into a temporary directory and returns it.

@@ -50,9 +50,9 @@ func TestConcurrentBuildsExposeNoPartialProgram(t *testing.T) {
 }
 
 func TestCachePathDependsOnCommit(t *testing.T) {
-	moved := V040
-	moved.Commit = V030.Commit
-	if place := moved.cachedAt("cache", "node"); place == V040.cachedAt("cache", "node") {
+	moved := Last()
+	moved.Commit = All[0].Commit
+	if place := moved.cachedAt("cache", "node"); place == Last().cachedAt("cache", "node") {
 		t.Errorf("both commits use %s", place)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"golang.org/x/text/unicode/norm"
+
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
@@ -65,6 +67,7 @@ func findInValue(value document.Part, folded string) (line int, shown string, ga
 
 // findInText returns the first line that has the folded text, or 0, and an excerpt of that line.
 func findInText(text, folded string) (line int, shown string) {
+	text = norm.NFC.String(text)
 	before, _, found := strings.Cut(foldCase(text), folded)
 	if !found {
 		return 0, ""
@@ -90,7 +93,7 @@ func excerpt(line []rune, column int) string {
 	return text
 }
 
-// foldCase removes differences of case.
+// foldCase removes differences of case, and joins the accents that macOS stores as separate characters.
 func foldCase(text string) string {
-	return strings.Map(func(r rune) rune { return unicode.ToLower(unicode.ToUpper(r)) }, text)
+	return strings.Map(func(r rune) rune { return unicode.ToLower(unicode.ToUpper(r)) }, norm.NFC.String(text))
 }

@@ -50,7 +50,7 @@ func TestSearchReadsFilesAsTheirReadersDo(t *testing.T) {
 	for key, value := range map[string]string{
 		"a.yaml":       "db:\n  url: \"http://k\\xF6ln\"\n",
 		"b.json":       `{"db": {"url": "http:\/\/k\u00f6ln"}}`,
-		"c.toml":       "[db]\nurl = 'http://köln'\n",
+		"c.toml":       "[db]\nurl = 'http://ko\u0308ln'\n",
 		"d.properties": "db.url=http\\://k\xf6\\\n  ln\n",
 		"e.env": "\xff\xfed\x00b\x00.\x00u\x00r\x00l\x00=\x00" +
 			"h\x00t\x00t\x00p\x00:\x00/\x00/\x00k\x00\xf6\x00l\x00n\x00",

@@ -37,8 +37,9 @@ func (n *node) expectRecordedReads(dir string, atLeast int) {
 	if len(exchanges) < atLeast {
 		n.t.Fatalf("the fixture has %d reads, want at least %d", len(exchanges), atLeast)
 	}
-	for _, recorded := range exchanges {
-		addCharset(recorded)
+	for i := range exchanges {
+		addCharset(exchanges[i])
+		correctRender(&exchanges[i])
 	}
 	for _, difference := range n.replay(exchanges) {
 		n.t.Error(difference)

@@ -1,10 +1,12 @@
 package compat
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/url"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -30,6 +32,26 @@ func TestReleasedRendersKeepTheirBytesAndETags(t *testing.T) {
 	}, func(t *testing.T, dir string) {
 		fill(startNode(t, t.TempDir()), dir).expectRecordedReads(dir, 300)
 	})
+}
+
+// The wrong results in recorded renders, which the changelog lists: a null key as the word null in variables and
+// properties, and the YAML scalar 0755 as a decimal number in JSON and TOML.
+var (
+	nullAsWord     = regexp.MustCompile(`(?m)^(NULL|null|GONE|gone)=('?)null'?$`)
+	octalAsDecimal = regexp.MustCompile(`("z":|"mode": |mode = )493\b`)
+)
+
+// correctRender replaces the wrong results in a recorded render. All its other bytes must stay.
+func correctRender(e *exchange) {
+	if !strings.HasPrefix(e.Request.Path, "/v1/render/") {
+		return
+	}
+	corrected := nullAsWord.ReplaceAll(e.Answer.Bytes, []byte("$1=$2$2"))
+	corrected = octalAsDecimal.ReplaceAll(corrected, []byte(`$1"0755"`))
+	if !bytes.Equal(corrected, e.Answer.Bytes) {
+		e.Answer.Bytes, e.oldETag = corrected, e.Answer.Header["ETag"]
+		delete(e.Answer.Header, "ETag")
+	}
 }
 
 // The recorded stores have access rules, so their settings need the admin.

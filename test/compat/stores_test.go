@@ -38,6 +38,8 @@ type exchange struct {
 	Answer  stableResponse
 	// AnyRevision is set if the store may have another revision when the request is repeated.
 	AnyRevision bool `json:",omitempty"`
+	// oldETag is the recorded ETag of a render that has been corrected since. The answer must have another.
+	oldETag string
 }
 
 func TestRecordedStoresOpenWhole(t *testing.T) {
@@ -152,6 +154,9 @@ func (n *node) replay(exchanges []exchange) (differences []string) {
 		got, want := n.send(n.client, e.Request), e.Answer
 		if e.AnyRevision {
 			delete(got.Header, "Conclave-Revision")
+		}
+		if e.oldETag != "" && got.Header["ETag"] != e.oldETag {
+			delete(got.Header, "ETag")
 		}
 		if got.Status != want.Status || !reflect.DeepEqual(got.Header, want.Header) ||
 			!slices.Equal(got.Bytes, want.Bytes) || !extends(got.Document, want.Document) {

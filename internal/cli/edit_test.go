@@ -16,6 +16,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestEditLosesNoConcurrentChange(t *testing.T) {
@@ -127,5 +128,24 @@ func TestAnInterruptWithinTheEditorIsForTheEditor(t *testing.T) {
 	defer c.Close()
 	if entry, err := c.Get(t.Context(), "pay", "k", client.ReadOptions{}); err != nil || string(entry.Value) != "mine" {
 		t.Errorf("Get = %+v, %v, want what was edited", entry, err)
+	}
+}
+
+func TestEditTakesItsEditorAsGitDoes(t *testing.T) {
+	tier.Program(t, "sh", "any Unix")
+	g := newAPIFixture(t)
+	g.check(os.Mkdir("My Editor", 0o700))
+	g.save("My Editor/run", "#!/bin/sh\nfor file; do :; done\nprintf %s \"$# $1 $MODE\" | sed \"s|$file|FILE|\" > \"$file\"\n")
+	for editor, want := range map[string]string{
+		`./My Editor/run`:              "1 FILE ",
+		`"./My Editor/run" --wait`:     "2 --wait ",
+		`./My\ Editor/run 'two words'`: "2 two words ",
+		`MODE=plain './My Editor/run'`: "1 FILE plain",
+	} {
+		g.env["EDITOR"] = editor
+		g.want("edit pay 'a $(key)'", "", exitOK, "")
+		if got := g.want("get pay 'a $(key)'", "", exitOK, "").out; strings.TrimSuffix(got, "\n") != want {
+			t.Errorf("with EDITOR=%s, the editor got %q, want %q", editor, got, want)
+		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"strings"
 
 	"github.com/conclave-dev/conclave/internal/format/exchange"
 )
@@ -17,12 +16,13 @@ func RunEditor(ctx context.Context, env *Env, file string, value []byte) ([]byte
 	if err := os.WriteFile(file, value, 0o600); err != nil {
 		return nil, err
 	}
-	editor := []string{cmp.Or(env.Getenv("VISUAL"), env.Getenv("EDITOR"), "vi")}
-	if _, err := exec.LookPath(editor[0]); err != nil { // a command with arguments, not a path with spaces
-		editor = strings.Fields(editor[0])
-	}
+	editor := cmp.Or(env.Getenv("VISUAL"), env.Getenv("EDITOR"), "vi")
 	// ctx doesn't end the editor, which handles its own signals.
-	run := exec.Command(editor[0], append(editor[1:], file)...)
+	run := exec.Command(editor, file)
+	// As for git, any other text than a program's path is a command for the shell.
+	if _, err := exec.LookPath(editor); err != nil {
+		run = editorCommand(editor, file)
+	}
 	run.Stdin = env.Stdin
 	run.Stdout = env.RawErr
 	run.Stderr = env.RawErr
@@ -34,7 +34,7 @@ func RunEditor(ctx context.Context, env *Env, file string, value []byte) ([]byte
 		defer env.Editing.Store(false)
 	}
 	if err := run.Run(); err != nil {
-		return nil, fmt.Errorf("editor %s: %w; set VISUAL or EDITOR to use another", editor[0], err)
+		return nil, fmt.Errorf("editor %s: %w; set VISUAL or EDITOR to use another", editor, err)
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err

@@ -16,3 +16,9 @@ func ShellCommand(ctx context.Context, line string) *exec.Cmd {
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	return cmd
 }
+
+// editorCommand runs a line in a shell, with a file as its last argument. The trap keeps the shell waiting if the user
+// presses Ctrl-C in the editor.
+func editorCommand(line, file string) *exec.Cmd {
+	return exec.Command("/bin/sh", "-c", `trap : INT; `+line+` "$@"`, "sh", file)
+}

@@ -18,7 +18,7 @@ func TestDiffOfMergedFields(t *testing.T) {
 		{"a.yaml", "a: {b: 1}", "a: 2", "- /a/b: 1\n+ /a: 2\n"},
 
 		// These values are equal in JSON, but not to every program.
-		{"a.yaml", "a: [no]\nb: 0755", "a: ['no']\nb: 493", "- /a/0: no\n+ /a/0: \"no\"\n- /b: 0755\n+ /b: 493\n"},
+		{"a.yaml", "a: [no]\nb: 0755", "a: ['no']\nb: 493", "- /a/0: no\n+ /a/0: \"no\"\n- /b: \"0755\"\n+ /b: 493\n"},
 		{"a.toml", "d = 2020-01-01", "d = '2020-01-01'", "- /d: 2020-01-01\n+ /d: \"2020-01-01\"\n"},
 		{"a.env", "A=x\nB='$C'", "A=\"x\"\nB=\"$C\"", "- /A: x\n+ /A: \"x\"\n- /B: '$C'\n+ /B: \"$C\"\n"},
 		{"a.env", "A=1\n", "A=1\r\n", "~ the file is dotenv with CRLF, was dotenv\n"},

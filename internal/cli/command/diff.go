@@ -64,8 +64,8 @@ func (p *DiffPrinter) Print(d *client.Difference) error {
 		p.line(plain, "  %s; --reveal shows it", hiddenChange(d))
 		return nil
 	}
-	oldText, oldEncoding, oldIsText := asText(before.Value)
-	newText, newEncoding, newIsText := asText(after.Value)
+	oldText, oldEncoding, oldIsText := asText(before)
+	newText, newEncoding, newIsText := asText(after)
 	if isModified && newEncoding != oldEncoding {
 		p.line(plain, "  encoding: %s, was %s", newEncoding, oldEncoding)
 	}

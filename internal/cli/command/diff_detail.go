@@ -12,7 +12,8 @@ import (
 
 	"github.com/aymanbagabas/go-udiff/lcs"
 
-	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // This file helps a diff to show changes that are hard to see: binary data, invisible characters, and small
@@ -32,14 +33,14 @@ var diffWords = regexp.MustCompile(`[^, \t\n]*[, \t\n]`)
 
 // asText decodes a value for a diff. ok is false for binary data. Bytes of 8-bit encodings are left as they are,
 // and later printed as escapes.
-func asText(value []byte) (text, encoding string, ok bool) {
-	encoding = textfile.WideEncoding(value)
-	if encoding != "" {
-		if decoded, err := textfile.UTF8("", value); err == nil {
+func asText(e *client.Entry) (text, encoding string, ok bool) {
+	label := document.LabelOf(document.Part{Key: e.Key, MediaType: e.Type})
+	if encoding = label.Encoding(e.Value).Name; encoding != "UTF-8" {
+		if decoded, err := label.Text(e.Value); err == nil {
 			return string(decoded), encoding, true
 		}
 	}
-	return string(value), "UTF-8 or 8-bit", utf8.Valid(value) || !bytes.Contains(value, []byte{0})
+	return string(e.Value), "UTF-8 or 8-bit", utf8.Valid(e.Value) || !bytes.Contains(e.Value, []byte{0})
 }
 
 // printBytes describes values that have no lines to compare.

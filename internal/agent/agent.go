@@ -26,6 +26,10 @@ var ErrUnavailable = errors.New("the store is unavailable and there is no usable
 
 // Agent delivers one rendered document, and keeps it up to date. Call Run only once.
 type Agent struct {
+	// CheckLayers, if set before Run, may refuse the first document because a layer is mistyped. It gets the number
+	// of keys that the document has from each layer.
+	CheckLayers func(ctx context.Context, counts []int) error
+
 	options Options
 	log     *slog.Logger
 	request request

@@ -32,6 +32,12 @@ type receivedDocument struct {
 // older than the delivered file, and the next run would undo the change.
 func (a *Agent) apply(ctx context.Context, document receivedDocument, save func()) error {
 	next, err := a.toContent(document)
+	// Only a first start checks the flags. With a copy or an earlier document, they have proved right, and a
+	// candidate must not be rejected for them.
+	isFirstStart := a.currentContent == nil && a.lastLayers.prefixes == nil
+	if err == nil && isFirstStart && document.origin == fromStore && !document.candidate && a.CheckLayers != nil {
+		err = a.CheckLayers(ctx, document.Keys)
+	}
 	changed := false
 	if err == nil {
 		changed, err = a.deliver(ctx, next, save)

@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime/debug"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,7 +13,6 @@ import (
 	"github.com/conclave-dev/conclave/internal/agent"
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/releasename"
-	"github.com/conclave-dev/conclave/pkg/client"
 )
 
 const agentHelp = `Keep a file, a directory or a program's variables equal to the keys under a prefix.
@@ -30,7 +28,8 @@ its rejection or the program's crash withdraws a rollout. With --copy too, it re
 on the stable release, so that a rollout can give it the fix first.
 
 The exit status is the program's. If the agent has no document after --wait, the status is
-75 (store unavailable), 7 (access denied), 3 (no such release or key) or 1 (document rejected).`
+75 (store unavailable), 7 (access denied), 3 (no such release or key), 2 (mistyped --prefix or
+--overlay) or 1 (document rejected).`
 
 func agentCommand(env *command.Env) *cobra.Command {
 	var opts agent.Options
@@ -162,8 +161,11 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 	defer signal.Stop(signals)
 	// The agent handles signals itself. Main's handler would exit before the program has had its grace period.
 	signal.Stop(env.Interrupts)
-	stopWarning := warnOfSiblings(ctx, env, c, opts)
-	defer stopWarning()
+	if opts.Render.Channel == "" || opts.Render.Prefix != "" { // Otherwise the channel chooses the layers.
+		a.CheckLayers = func(ctx context.Context, counts []int) error {
+			return env.CheckLayers(ctx, c, opts.Namespace, opts.Render, counts)
+		}
+	}
 	code, err := a.Run(ctx, c, signals)
 	if err != nil {
 		log.Error("can't start", "error", err)
@@ -173,18 +175,4 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 		}
 	}
 	return exitError(code)
-}
-
-// warnOfSiblings warns if a prefix also matches sibling keys, as "app" matches "app-old". It runs in the
-// background, so that an outage doesn't delay the start. stop cancels it and waits for it.
-func warnOfSiblings(ctx context.Context, env *command.Env, c *client.Client, opts agent.Options) (stop func()) {
-	env.ProbeTimeout = time.Minute // Nothing waits for this warning, and a sidecar may have little CPU.
-	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	running.Go(func() {
-		for _, prefix := range append([]string{opts.Render.Prefix}, opts.Render.Overlays.Prefixes()...) {
-			env.WarnIfMatchesSiblings(ctx, c, opts.Namespace, prefix, opts.Render.ReadOptions)
-		}
-	})
-	return func() { cancel(); running.Wait() }
 }

@@ -219,6 +219,8 @@ func readCheckDirectory(env *command.Env, opts *checkOptions) ([]exchange.Declar
 			return nil, fmt.Errorf("%s is a ConfigSet; name that file instead of its directory", item.Origin)
 		}
 	}
-	env.WarnOfMissingSlash(opts.prefix, source.Items)
+	if err := command.CheckJoinedPrefix(opts.prefix, source.Items); err != nil {
+		return nil, err
+	}
 	return []exchange.DeclaredSet{{Name: opts.path, Prefix: opts.prefix, Items: source.Items}}, nil
 }

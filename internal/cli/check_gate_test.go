@@ -308,9 +308,8 @@ func TestGatePrintsNewWarningsOfAMerge(t *testing.T) {
 	g := newGate(t)
 	g.want("schema set shop app/base/ -", "{}", 0, "")
 	for text, want := range map[string]string{
-		"db: {Host: x}\n":          "config/prod/app.yaml, line 1: another source spells this field differently",
-		gateProd + "cache.size: 2": "config/prod/app.yaml, line 3: another source spells this field differently",
-		gateProd + "cahce: null":   "config/prod/app.yaml, line 3: this null has no earlier field to delete",
+		"db: {Host: x}\n":        "config/prod/app.yaml, line 1: another source spells this field differently",
+		gateProd + "cahce: null": "config/prod/app.yaml, line 3: this null has no earlier field to delete",
 	} {
 		g.saveConfig(map[string]string{"prod/app.yaml": text})
 		g.wantGate(exitOK, "warning: "+want)

@@ -182,7 +182,7 @@ func TestGateOnlyWarnsOfAStoredPairsViolation(t *testing.T) {
 
 func TestChannelSetWarnsBeforeTheFirstRollout(t *testing.T) {
 	g := newLayeredStore(t)
-	g.want("channel set pay eu --layer app/base/ --layer app/prd/", "", exitOK, `layer "app/prd/" has no keys`)
+	g.want("channel set pay eu --layer app/base/ --layer app/asia/", "", exitOK, `layer "app/asia/" has no keys`)
 	g.want("channel set pay eu --layer app/prod/ --layer app/base/", "", exitOK, `layer "app/base/" is last`)
 	g.want("channel get pay eu", "", exitOK, `layer "app/base/" is last`)
 	g.want("rollout start pay eu --dry-run", "", exitOK, `layer "app/base/" is last`)

@@ -148,6 +148,6 @@ func diffKeys(ctx context.Context, env *command.Env, c *client.Client, opts *dif
 	if same && len(prefixes) == 1 { // An empty diff may come from a mistyped prefix.
 		env.WarnIfEmpty(ctx, c, opts.namespace, opts.Prefix, opts.ReadOptions)
 	}
-	env.WarnIfMatchesSiblings(ctx, c, opts.namespace, opts.Prefix, opts.ReadOptions)
+	env.WarnOfNeighbour(ctx, c, opts.namespace, opts.Prefix, opts.ReadOptions)
 	return out.Flush()
 }

@@ -165,7 +165,7 @@ func TestDiffEnvironments(t *testing.T) {
 	g.want("diff shop -o json "+layers, "", 0, `{"field":"/pool","before":8,"after":4}`)
 	g.want("diff shop --from-layer app/prod/", "", exitUsage, "--to-layer")
 	g.want("diff shop --from 1 --to-layer app/prod/", "", exitUsage, "can't be combined")
-	g.want("diff shop --from-layer app/prd/ --to-layer app/prod/", "", 0, `layer "app/prd/" has no keys`)
+	g.want("diff shop --from-layer app/asia/ --to-layer app/prod/", "", 0, `layer "app/asia/" has no keys`)
 
 	g.want("channel set shop prod --layer app/base/ --layer app/prod/", "", 0, "")
 	g.want("channel set shop staging --prefix app/", "", 0, "")

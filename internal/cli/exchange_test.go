@@ -183,7 +183,7 @@ func newPutProxy(t *testing.T, node string, put func() (answered bool)) string {
 	}
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodPut {
+		if r.Method != http.MethodPut && r.URL.Path != "/v1/txn" {
 			proxy.ServeHTTP(w, r)
 			return
 		}

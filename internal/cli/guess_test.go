@@ -41,7 +41,7 @@ func TestGuessedCommandsGetAHint(t *testing.T) {
 	}
 	g.want("put pay/color blue --value x", "", exitOK, "warning: NAMESPACE has a slash")
 	g.want("put pay/a -5", "", exitUsage, "conclave put NAMESPACE KEY --value VALUE")
-	for _, value := range []string{"@a.yaml", "-", "--dry-run"} {
+	for _, value := range []string{"@a.yaml", "-"} {
 		g.want("put pay a --value "+value, "", exitOK, "warning: --value takes")
 	}
 }

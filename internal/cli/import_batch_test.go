@@ -7,6 +7,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -23,7 +24,7 @@ func numberedLines(count int, text string) string {
 	return lines.String()
 }
 
-// disturbFirstTxn returns a proxy that runs a command, if any, before the first transaction.
+// disturbFirstTxn returns a proxy that runs a command, if any, before the first transaction or put.
 // With lose set, it runs the command afterwards and drops the response.
 func disturbFirstTxn(t *testing.T, node, command string, lose bool) string {
 	t.Helper()
@@ -33,13 +34,19 @@ func disturbFirstTxn(t *testing.T, node, command string, lose bool) string {
 	}
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	var seen atomic.Bool
+	var writing sync.Mutex
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		first := r.URL.Path == "/v1/txn" && !seen.Swap(true)
+		isWrite := r.URL.Path == "/v1/txn" || r.Method == http.MethodPut
+		if isWrite { // The client resends a slow write, which must not overtake the command.
+			writing.Lock()
+			defer writing.Unlock()
+		}
+		first := isWrite && !seen.Swap(true)
 		if first && lose {
 			proxy.ServeHTTP(httptest.NewRecorder(), r)
 		}
 		if first && command != "" {
-			runCommand(t.Context(), node, "", words(command)...)
+			wantRun(t, node, "", command, exitOK, "")
 		}
 		if first && lose {
 			panic(http.ErrAbortHandler)
@@ -91,7 +98,7 @@ func TestImportUsesFewTransactions(t *testing.T) {
 	// Whatever fits one transaction is one revision: few keys, deletes, distant changes, large values.
 	revisions(1, numberedLines(2, "b"), "import pay -", "2 changed")
 	revisions(1, numberedLines(1, "c"), "import pay - --prune", "1 changed, 0 the same, 59 deleted")
-	revisions(2, numberedLines(1500, "a"), "import pay -", "1499 created")
+	revisions(2, numberedLines(1500, "a"), "import pay - --in-batches", "1499 created")
 	revisions(1, strings.ReplaceAll(numberedLines(1500, "a"), `00","text":"a`, `00","text":"b`),
 		"import pay -", "15 changed")
 	revisions(1, numberedLines(3, strings.Repeat("x", 400<<10)), "import pay -", "3 changed")
@@ -174,7 +181,7 @@ func TestLargeImportChecksPermissionsFirst(t *testing.T) {
 	delete(g.env, "CONCLAVE_ADMIN_TOKEN_FILE")
 	g.want("import pay - --token-file app", numberedLines(1200, "a")+`{"key":"y","text":""}`, exitDenied,
 		`refuses "y", and perhaps later keys`)
-	g.want("import pay - --token-file app --prune", numberedLines(1200, "a"), exitDenied, "nothing was written")
+	g.want("import pay - --token-file app --prune --in-batches", numberedLines(1200, "a"), exitDenied, "nothing was written")
 	g.want("get pay k/0000 --token-file app", "", exitNotFound, "")
 }
 
@@ -187,7 +194,7 @@ func TestLargeImportChecksTheQuotaFirst(t *testing.T) {
 	g.want("get pay k/0000", "", exitNotFound, "")
 	// Only the growth counts.
 	g.want("import pay -", numberedLines(1100, strings.Repeat("a", 600)), exitOK, "1100 created")
-	g.want("import pay -", numberedLines(1100, strings.Repeat("b", 600)), exitOK, "1100 changed")
+	g.want("import pay - --in-batches", numberedLines(1100, strings.Repeat("b", 600)), exitOK, "1100 changed")
 }
 
 func TestDryRunOfOneTransactionChecksTheQuota(t *testing.T) {
@@ -200,7 +207,7 @@ func TestDryRunOfOneTransactionChecksTheQuota(t *testing.T) {
 		g.want(line, numberedLines(4, value), exitFailure, "quota exceeded")
 		g.want(line, numberedLines(3, value), exitOK, "3 would be created") // The delete makes room.
 	}
-	g.want("import pay - --dry-run --atomic", numberedLines(3, value), exitFailure, "quota exceeded")
+	g.want("import pay - --dry-run --atomic", numberedLines(3, value), exitFailure, "the quota of namespace pay")
 }
 
 func TestImportSplitsWhatAProxyFindsTooLarge(t *testing.T) {
@@ -218,17 +225,8 @@ func TestImportSplitsWhatAProxyFindsTooLarge(t *testing.T) {
 	g.want(line, source, exitFailure, `nothing was written, because the store refuses "k/0009"`)
 	g.want("schema delete pay k/0009", "", exitOK, "")
 	g.want(line, source, exitOK, "10 created")
-}
-
-func TestImportAndCheckWarnOfTheSamePrefixes(t *testing.T) {
-	g := newAPIFixture(t)
-	g.saveConfig(fileTree{"base/app.yaml": "a: 1\n"})
-	for prefix, want := range map[string]bool{"app": true, "app/": false, "team-": false} {
-		for _, name := range []string{"check", "import"} {
-			got := g.want(name+" pay config --strict --prefix "+prefix, "", exitOK, "").err
-			if strings.Contains(got, "did you mean") != want {
-				t.Errorf("%s --prefix %s prints %q, want a warning of the prefix: %t", name, prefix, got, want)
-			}
-		}
-	}
+	source = numberedLines(10, strings.Repeat("b", 1000))
+	g.want(line, source, exitUsage, "accept that with --in-batches")
+	g.want(line+" --atomic", source, exitUsage, "too large for one request")
+	g.want(line+" --in-batches", source, exitOK, "10 changed")
 }

@@ -67,7 +67,7 @@ func runList(ctx context.Context, env *command.Env, opts *listOptions) error {
 	if empty {
 		env.WarnIfEmpty(ctx, c, opts.namespace, opts.Prefix, opts.ReadOptions)
 	}
-	env.WarnIfMatchesSiblings(ctx, c, opts.namespace, opts.Prefix, opts.ReadOptions)
+	env.WarnOfNeighbour(ctx, c, opts.namespace, opts.Prefix, opts.ReadOptions)
 	return finish()
 }
 

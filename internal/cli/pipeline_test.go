@@ -86,14 +86,14 @@ func TestAnEmptiedFileIsNamedToWritersAndReaders(t *testing.T) {
 func TestAMissingLayerIsNamedOnce(t *testing.T) {
 	g := newAPIFixture(t)
 	g.wantSilence("put pay base/a.json -", "{}")
+	g.wantSilence("put pay other/c.json -", "{}")
 	for flags, want := range map[string]string{
 		"--prefix base/ --overlay typo/":                   `overlay "typo/" matches no key`,
 		"--prefix base/ --overlay prod/,eu/ --format tree": "repeat overlay for each",
-		"--prefix typo/ --overlay base/ --key a.json":      `prefix "typo/" has none of`,
+		"--prefix other/ --overlay base/ --key a.json":     `prefix "other/" has none of`,
 		"--prefix base --key a.json --key b.json":          `key "b.json" is in no layer`,
 		"--prefix base/ --overlay base/ --key a.json":      "is the base itself",
 	} {
-		// With --explain, the command derives nothing, so the warning is the node's.
 		for _, explain := range []string{"", " --explain"} {
 			if got := g.want("render pay "+flags+explain, "", 0, want); strings.Count(got.err, "warning:") != 1 {
 				t.Errorf("render %s%s printed %q, want one warning", flags, explain, got.err)
@@ -107,7 +107,7 @@ func TestWriteWarnsOfBrokenFile(t *testing.T) {
 	const encrypted = `{"a":"ENC[AES256_GCM,data:AA]","sops":{"mac":"ENC[AES256_GCM,data:BB]"}}`
 	g.wantSilence("put pay a.toml - --strict", encrypted)
 	g.wantSilence("put pay a.json - --type application/json --strict", encrypted)
-	g.want("patch pay a.json - --if-match *", `{"b":1}`, 0, "may not decrypt after a patch")
+	g.want("patch pay a.json - --if-match *", `{"b":1}`, exitFailure, "the file is encrypted")
 	g.want("import pay - --format nested --strict", encrypted, exitUsage, "once it is split into keys")
 	g.want("import pay - --format nested --profile default", "kind: A\n---\nkind: B\n", 0, "become one")
 }

@@ -12,8 +12,8 @@ func TestProtectKeepsEditsAndFindsDrift(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const generate, check = "protect --raftcluster platform/cfg --name shop --out out -n pay", "protect --check out"
 	g.want(check, chart, exitUsage, "name a folder that protect --out has written")
-	g.want(generate+" --name Shop", chart, exitUsage, "lower-case")
-	g.want(generate+" --raftcluster /cfg", chart, exitUsage, "NAMESPACE/NAME")
+	g.want(strings.Replace(generate, "shop", "Shop", 1), chart, exitUsage, "lower-case")
+	g.want(strings.Replace(generate, "platform", "", 1), chart, exitUsage, "NAMESPACE/NAME")
 	g.want(generate, "", exitUsage, "no manifests")
 	g.want(generate+" --skip web.files", chart, exitOK, "wait configset/shop -n pay")
 	g.want(check, chart, exitOK, "fits")
@@ -41,7 +41,7 @@ func TestProtectKeepsEditsAndFindsDrift(t *testing.T) {
 	g.want(check, chart, exitOK, "fits")
 
 	g.save("kustomization.yaml", "resources: [mine.yaml]\n")
-	g.want(generate+" --out .", chart, exitFailure, "isn't from this command")
+	g.want(strings.Replace(generate, "--out out", "--out .", 1), chart, exitFailure, "isn't from this command")
 }
 
 // protectFixture returns the test chart's manifests, and changes to an empty directory.

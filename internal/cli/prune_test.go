@@ -66,7 +66,7 @@ func TestPruneKeepsConcurrentWrites(t *testing.T) {
 		status                        int
 	}{
 		{"import pay - --format dotenv --prune", "POST", "K001", "K000 K001", exitChanged},
-		{"import pay - --format dotenv --prune", "POST", "new", "A new", exitOK},
+		{"import pay - --format dotenv --prune", "POST", "new", "A new", exitChanged},
 		{"import pay - --format dotenv --prune", "POST", "A", "A K000 K001", exitChanged}, // a failed write prunes nothing
 		{"import pay - --format dotenv --prune --atomic", "POST", "K001", "K000 K001", exitChanged},
 		{"delete pay --prefix= --yes", "POST", "K001", "K000 K001", exitChanged},
@@ -87,20 +87,21 @@ func TestPruneKeepsConcurrentWrites(t *testing.T) {
 	}
 }
 
+func TestAtomicImportCountsTheKeysToPrune(t *testing.T) {
+	url := startNode(t)
+	succeed(t, url, numberedLines(command.TxnKeysMax, "a"), "import", "pay", "-")
+	wantRun(t, url, "A=1", "import pay - --format dotenv --prune --atomic", exitFailure, "with the keys to prune")
+}
+
 func TestPruneSurvivesALostResponse(t *testing.T) {
-	url := nodeWithKeys(t, 1)
-	succeed(t, url, numberedLines(command.TxnKeysMax+1, "a"), "import", "pay", "-")
-	if got := runCommand(t.Context(), url, "A=1", "import", "pay",
-		"-", "--format=dotenv", "--prune", "--atomic"); !strings.Contains(got.err, "without --atomic") {
-		t.Errorf("got %+v, want a refusal", got)
-	}
+	url := nodeWithKeys(t, 2)
 	proxy := interceptFirst(t, url, "POST", func(_ http.ResponseWriter, forward func(http.ResponseWriter)) {
 		forward(httptest.NewRecorder())
 		runCommand(t.Context(), url, "", "put", "pay", "K000", "--value", "recreated")
 		panic(http.ErrAbortHandler)
 	})
 	got := runCommand(t.Context(), proxy, "A=1", "import", "pay", "-", "--format=dotenv", "--prune", "-o", "json")
-	if want := `{"created":1,"changed":0,"same":0,"deleted":1002,"revision":7}` + "\n"; got.status != exitOK ||
+	if want := `{"created":1,"changed":0,"same":0,"deleted":2,"revision":3}` + "\n"; got.status != exitOK ||
 		got.out != want {
 		t.Errorf("got %+v, want %s", got, want)
 	}

@@ -50,7 +50,10 @@ quota. A namespace's releases pay for each version of a key once. A namespace ha
 
 func runReleaseMake(ctx context.Context, env *command.Env, opts *releaseMakeOptions) error {
 	return env.Write(ctx, env.WithKey(&opts.IdempotencyKey, func(w command.Conn) (uint64, error) {
-		env.WarnIfMatchesSiblings(w.Ctx, w.Client, opts.namespace, opts.Prefix, client.ReadOptions{})
+		at := client.ReadOptions{Revision: opts.Revision}
+		if err := env.CheckPrefix(w.Ctx, w.Client, opts.namespace, opts.Prefix, at); err != nil {
+			return 0, err
+		}
 		return w.MakeRelease(w.Ctx, opts.namespace, command.Trim(opts.name), opts.MakeReleaseOptions)
 	}))
 }

@@ -45,6 +45,9 @@ func runReleasePrune(ctx context.Context, env *command.Env, opts *releasePruneOp
 		return err
 	}
 	defer c.Close()
+	if err := env.CheckPrefix(ctx, c, opts.namespace, opts.prefix, client.ReadOptions{}); err != nil {
+		return err
+	}
 	orphans, err := opts.findOrphans(ctx, env, c)
 	if err != nil {
 		return err

@@ -42,8 +42,10 @@ With --key, the document is that file: as stored if one layer has it, and otherw
 field by field. JSON, YAML, TOML, properties and dotenv files merge, and convert to each
 other and to variables. --format tree prints a tar archive with one file per key.
 
-If the format can't represent a value, the command fails and names the key. --output json
-or yaml wraps the document in an object with its media type and ETag.`
+The command fails if --prefix has no keys. An overlay may be empty, unless its name looks
+like a typo of a folder beside it. If the format can't represent a value, the command fails
+and names the key. --output json or yaml wraps the document in an object with its media
+type and ETag.`
 
 type renderOptions struct {
 	client.RenderOptions
@@ -151,8 +153,7 @@ func printDocument(
 	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions,
 ) error {
 	document, err := c.Render(ctx, namespace, o)
-	warnLayers(ctx, env, c, namespace, o, err)
-	if err != nil {
+	if err := checkLayers(ctx, env, c, namespace, o, document, err); err != nil {
 		return err
 	}
 	warnIfStale(env, o.ReadOptions)
@@ -181,8 +182,7 @@ func explainDocument(
 	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions,
 ) error {
 	fields, err := c.Explain(ctx, namespace, o)
-	warnLayers(ctx, env, c, namespace, o, err)
-	if err != nil {
+	if err := checkLayers(ctx, env, c, namespace, o, nil, err); err != nil {
 		return err
 	}
 	warnIfStale(env, o.ReadOptions)
@@ -202,22 +202,19 @@ func explainDocument(
 	})
 }
 
-// warnLayers warns if --prefix or an --overlay looks mistyped. err is the render's error; after an error other
-// than a conflict, it does nothing.
-func warnLayers(
-	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions, err error,
-) {
-	if err != nil && !errors.Is(err, client.CodeRenderConflict) {
-		return
+// checkLayers returns the error for a mistyped --prefix or --overlay, or else renderErr. Such a mistake may be the cause
+// of a conflict. d is the render's document, or nil.
+func checkLayers(
+	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions,
+	d *client.Document, renderErr error,
+) error {
+	channelChoosesLayers := o.Channel != "" && o.Prefix == ""
+	if channelChoosesLayers || (renderErr != nil && !errors.Is(renderErr, client.CodeRenderConflict)) {
+		return renderErr
 	}
-	// With --key, don't list the layers: the caller may be allowed to read only the named keys.
-	if len(o.Keys.Names()) > 0 {
-		return
+	var counts []int
+	if d != nil {
+		o, counts = o.Pin(d), d.Keys
 	}
-	for _, prefix := range append([]string{o.Prefix}, o.Overlays.Prefixes()...) {
-		if err != nil { // Only a successful reply names the empty layers.
-			env.WarnIfEmpty(ctx, c, namespace, prefix, o.ReadOptions)
-		}
-		env.WarnIfMatchesSiblings(ctx, c, namespace, prefix, o.ReadOptions)
-	}
+	return cmp.Or(env.CheckLayers(ctx, c, namespace, o, counts), renderErr)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/cli/rollouts"
+	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -75,7 +76,9 @@ func runRollback(ctx context.Context, env *command.Env, opts *rollbackOptions) e
 		client.ReadOptions{}, opts.ToRelease); err != nil {
 		return err
 	}
-	command.WarnIfRollbackMatchesSiblings(ctx, env, c, opts.namespace, opts.Rollback)
+	if err := refuseChangedNeighbour(ctx, env, c, opts.namespace, opts.Rollback); err != nil {
+		return err
+	}
 	if !opts.yes || opts.dryRun {
 		previewed, err := previewRollback(ctx, env, c, opts.namespace, opts.Rollback, opts.dryRun)
 		if err != nil {
@@ -108,6 +111,29 @@ func runRollback(ctx context.Context, env *command.Env, opts *rollbackOptions) e
 	}
 	defer rollouts.NotePendingRollback(ctx, env, c)
 	return env.ShowWrite(result, result.Revision)
+}
+
+// refuseChangedNeighbour refuses a rollback of "app" that would also change a key such as app-prod/pool. The folder or
+// key that the prefix names may exist only now, or only at the rollback's target.
+func refuseChangedNeighbour(
+	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.Rollback,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
+	defer cancel()
+	read := access.Need{Right: access.Read, Namespace: namespace, Name: o.Prefix, Prefix: true}
+	if !command.LacksSlash(o.Prefix) || !env.MayProbe(ctx, c, read) {
+		return nil
+	}
+	for d, err := range c.Diff(ctx, namespace, client.DiffOptions{Prefix: o.Prefix, From: o.To, FromRelease: o.ToRelease}) {
+		if err != nil {
+			return command.UnlessRefused(err)
+		}
+		if command.IsNeighbour(o.Prefix, d.Key) {
+			target := client.ReadOptions{Revision: o.To, Release: o.ToRelease}
+			return env.RefuseNeighbour(ctx, c, namespace, o.Prefix, d.Key, client.ReadOptions{}, target)
+		}
+	}
+	return nil
 }
 
 // explainStalePreview returns an error that names a key that changed after the preview. If it finds no such key,

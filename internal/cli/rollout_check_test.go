@@ -52,7 +52,7 @@ func TestChecksPassAndWithdraw(t *testing.T) {
 	t.Cleanup(func() { server.Close(); running.Wait() })
 	g.env = map[string]string{"CONCLAVE_ENDPOINT": server.URL}
 
-	g.save("good", "#!/bin/sh\ntest \"$CONCLAVE_READERS $CONCLAVE_RELEASE\" = 'pod-1,pod-2 live-r6'\n")
+	g.save("good", "#!/bin/sh\ntest \"$CONCLAVE_READERS $CONCLAVE_RELEASE\" = 'pod-1,pod-2 live-r5'\n")
 	g.save("bad", "#!/bin/sh\necho 7% errors; exit 3\n")
 	for _, line := range []string{
 		"put pay k --value 1", "channel set pay live --check errors --silence 5s",
@@ -60,7 +60,7 @@ func TestChecksPassAndWithdraw(t *testing.T) {
 	} {
 		g.want(line, "", 0, "")
 	}
-	g.want("rollout start pay live --check errors=./good", "", 0, "live-r6 completed: errors passed")
+	g.want("rollout start pay live --check errors=./good", "", 0, "live-r5 completed: errors passed")
 	g.want("put pay k --value 3", "", 0, "")
 	g.want("rollout start pay live --check errors=./bad", "", exitWithdrawn,
 		"step 1/4 (pod-1): waiting for the bake to end (2 accepted, 3s left)")

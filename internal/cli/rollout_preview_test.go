@@ -144,8 +144,8 @@ func TestPreviewHidesSensitiveFiles(t *testing.T) {
 
 func TestFirstRolloutNamesLayersWithoutKeys(t *testing.T) {
 	g := newPreviewStore(t)
-	g.want("channel set pay eu --layer base/ --layer prdo/ --layer eu/", "", 0, "")
-	g.want("rollout start pay eu --dry-run", "", 0, `layer "prdo/" has no keys`)
+	g.want("channel set pay eu --layer base/ --layer asia/ --layer eu/", "", 0, "")
+	g.want("rollout start pay eu --dry-run", "", 0, `layer "asia/" has no keys`)
 	g.want("rollout start pay eu", "", 0, `layer "eu/" has no keys`)
 	g.putYAML("base", "log: debug")
 	if got := g.want("rollout start pay eu --now", "", 0, "").err; strings.Contains(got, "warning") {

@@ -54,3 +54,13 @@ func TestChannelsFromSetToDelete(t *testing.T) {
 		}
 	}
 }
+
+// Two concurrent starts may each make a release. The one that loses the race then tries again.
+func TestStartPrefersAnEqualRolloutToItsEarlierAttempt(t *testing.T) {
+	g := newServing(t)
+	first := strings.TrimSpace(g.want("put pay app/v --value new", "", 0, "").out)
+	second := strings.TrimSpace(g.want("put pay other --value 1", "", 0, "").out)
+	g.want("rollout start pay live --no-wait --at "+first, "", 0, "live-r"+first+" started")
+	g.want("release create pay live-r"+second+" --prefix app/ --at "+second, "", 0, "")
+	g.want("rollout start pay live --no-wait --at "+second, "", 0, "live-r"+first+" started")
+}

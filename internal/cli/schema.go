@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -73,7 +74,13 @@ func runSchemaPut(ctx context.Context, env *command.Env, opts *schemaPutOptions)
 		if err != nil {
 			return 0, err
 		}
-		env.WarnIfMatchesSiblings(w.Ctx, w.Client, opts.namespace, opts.prefix, client.ReadOptions{})
+		err = env.CheckPrefix(w.Ctx, w.Client, opts.namespace, opts.prefix, client.ReadOptions{})
+		// A key's name is the only way to give it a schema of its own, so a neighbour can't forbid that.
+		if overlap, ok := errors.AsType[*command.NeighbourError](err); ok && !overlap.NamesFolder {
+			env.Warnf("the schema also applies to %q, and every other key that starts with %q", overlap.Neighbour, opts.prefix)
+		} else if err != nil {
+			return 0, err
+		}
 		return w.AttachSchema(w.Ctx, opts.namespace, opts.prefix, document, opts.SchemaOptions)
 	}))
 }

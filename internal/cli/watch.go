@@ -95,7 +95,7 @@ func warnAboutWatch(ctx context.Context, env *command.Env, c *client.Client, nam
 	if o.Prefix != "" && o.From == 0 {
 		env.WarnIfEmpty(ctx, c, namespace, o.Prefix, o.ReadOptions)
 	}
-	env.WarnIfMatchesSiblings(ctx, c, namespace, o.Prefix, o.ReadOptions)
+	env.WarnOfNeighbour(ctx, c, namespace, o.Prefix, o.ReadOptions)
 }
 
 // eventJSON is the JSON form of an event.

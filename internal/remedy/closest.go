@@ -1,6 +1,10 @@
 package remedy
 
-import "strings"
+import (
+	"slices"
+	"strings"
+	"unicode"
+)
 
 // Closest returns the name that a mistyped word most likely means, or "". It ignores the letter case, and allows one
 // edit, or two in a word of six bytes or more.
@@ -21,6 +25,41 @@ func Closest(word string, names []string) string {
 		}
 	}
 	return closest
+}
+
+// IsTypo reports whether a name is probably a mistyped other name. It is stricter than Closest, because a command
+// refuses on its word. The names may differ in letter case and separators, or by one edit of letters in one word. Names
+// of a series don't count, such as node-1 and node-2, zone-a and zone-b, or prod-uk and prod-us.
+func IsTypo(name, other string) bool {
+	isSeparator := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	a := strings.FieldsFunc(strings.ToLower(name), isSeparator)
+	b := strings.FieldsFunc(strings.ToLower(other), isSeparator)
+	if strings.Join(a, "") == strings.Join(b, "") {
+		return name != other
+	}
+	if len(a) != len(b) {
+		return false
+	}
+	typos := 0
+	for i := range a {
+		if a[i] == b[i] {
+			continue
+		}
+		if !isMistypedWord(a[i], b[i]) {
+			return false
+		}
+		typos++
+	}
+	return typos == 1
+}
+
+// isMistypedWord reports whether one edit of letters turns a into b. In a word of three letters, only a swap counts.
+func isMistypedWord(a, b string) bool {
+	isNotDigit := func(r rune) bool { return !unicode.IsDigit(r) }
+	sameNumbers := slices.Equal(strings.FieldsFunc(a, isNotDigit), strings.FieldsFunc(b, isNotDigit))
+	sameLetters := slices.Equal(slices.Sorted(slices.Values([]byte(a))), slices.Sorted(slices.Values([]byte(b))))
+	length := max(len(a), len(b))
+	return sameNumbers && editDistance(a, b) == 1 && (length > 3 || (length == 3 && sameLetters))
 }
 
 // editDistance counts the insertions, deletions, replacements and swaps of neighbouring bytes that turn a into b.

@@ -18,7 +18,7 @@ import (
 var listTypes = []string{"stringSlice", "stringArray", "pattern"}
 
 // secretFlags names the flags whose values no warning quotes.
-var secretFlags = []string{"value", "token"}
+var secretFlags = []string{"token"}
 
 // plainWord matches a value that is safe to quote. A URL or a command doesn't match, and may hold a password.
 var plainWord = regexp.MustCompile(`^[\w.,:=*%-]*(/[\w.,:=*%-]+)*/?$`)
@@ -108,6 +108,16 @@ func (g *Guard) Parse(flags *flag.FlagSet, args []string) error {
 
 // UseCommas is the advice for a flag that takes a list in one value.
 const UseCommas = "to give several, separate them with commas in one value"
+
+// Repeated returns the names of the flags that have dropped a value.
+func (g *Guard) Repeated() (names []string) {
+	for _, r := range g.recorders {
+		if len(r.values) > 1 {
+			names = append(names, r.name)
+		}
+	}
+	return names
+}
 
 // Warnings returns a warning for each flag that has dropped a value. advice says, by the name of a flag, how to give it
 // several values.

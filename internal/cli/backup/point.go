@@ -29,7 +29,7 @@ func (p *restorePoint) resolve(loaded *loadedBackup, namespace string) (uint64, 
 }
 
 func (p *restorePoint) resolveTime(loaded *loadedBackup, namespace string) (uint64, error) {
-	revision, err := loaded.view.RevisionAtTimeIn(namespace, p.Time)
+	revision, err := loaded.view.RevisionIn(namespace, p.Time)
 	if err != nil {
 		return 0, fmt.Errorf("--at: %w, or use an older backup", err)
 	}

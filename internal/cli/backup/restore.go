@@ -94,6 +94,9 @@ func runRestore(ctx context.Context, b *backupEnv, opts *restoreOptions) error {
 	if err := r.compare(ctx, loaded); err != nil {
 		return err
 	}
+	if err := r.refuseChangedNeighbour(ctx); err != nil {
+		return err
+	}
 	if err := r.checkSchemas(ctx, loaded.view); err != nil {
 		return err
 	}
@@ -111,6 +114,23 @@ func runRestore(ctx context.Context, b *backupEnv, opts *restoreOptions) error {
 		}
 	}
 	return r.showSummary()
+}
+
+// refuseChangedNeighbour refuses a restore of "app" that would also write a key such as app-prod/pool. Only
+// --keep-extra allows a prefix without its slash.
+func (r *restorer) refuseChangedNeighbour(ctx context.Context) error {
+	prefix := r.opts.prefix
+	isNeighbour := func(d client.Difference) bool { return command.IsNeighbour(prefix, d.Key) }
+	neighbour := slices.IndexFunc(r.changes, isNeighbour)
+	if neighbour < 0 {
+		return nil
+	}
+	for _, d := range r.changes {
+		if !isNeighbour(d) { // The store may have lost the folder or key that the prefix names.
+			return &command.NeighbourError{Prefix: prefix, Neighbour: r.changes[neighbour].Key, NamesFolder: d.Key != prefix}
+		}
+	}
+	return r.RefuseNeighbour(ctx, r.client, r.opts.namespace, prefix, r.changes[neighbour].Key, client.ReadOptions{})
 }
 
 // confirm asks the user whether to write the changes, unless --yes is set.

@@ -21,6 +21,17 @@ func ExactArgs(n int, want string) cobra.PositionalArgs {
 	}
 }
 
+// ErrUsage marks a mistake in the command line that only the store's content has shown. Like an error before the
+// command connects, it has the exit status of invalid usage.
+var ErrUsage = errors.New("invalid usage")
+
+type usageError struct{ error }
+
+func (usageError) Unwrap() error { return ErrUsage }
+
+// UsageErrorf returns an ErrUsage with a message.
+func UsageErrorf(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
+
 // ErrArgumentMissing reports a missing argument. Wrap it after the argument's name, as in "KEY is missing".
 var ErrArgumentMissing = errors.New("is missing")
 

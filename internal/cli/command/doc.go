@@ -17,7 +17,8 @@
 //	output.go, escape.go     text, JSON and YAML; escaping for terminals
 //	mask.go                  hiding the values of sensitive keys
 //	diff.go, progress.go     diffs and progress lines
-//	warn.go                  warnings about values and prefixes
+//	warn.go                  warnings, and the optional reads behind them
+//	prefix.go                refusing mistyped prefixes and overlays
 //	message.go               the text of an error
 //	advice.go, remedies.go   what to do after an error
 package command

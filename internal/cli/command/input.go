@@ -66,11 +66,8 @@ func isFileReference(arg string) bool {
 
 // warnOfLiteral warns of a --value that is probably not meant as text.
 func warnOfLiteral(env *Env, text string) {
-	switch {
-	case text == "-" || isFileReference(text):
+	if text == "-" || isFileReference(text) {
 		env.Warnf("--value takes its text literally; to read a file, or - for standard input, name it after KEY, without --value and @")
-	case strings.HasPrefix(text, "--") && env.Cmd.Flag(flagName(text)) != nil:
-		env.Warnf("--value takes the flag --%s as its text; put the value directly after --value", flagName(text))
 	}
 }
 

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"errors"
 	"os"
 	"regexp"
 	"slices"
@@ -38,6 +39,9 @@ func NormalizeFlags(cmd *cobra.Command) {
 			if placeholder, _ := pflag.UnquoteUsage(f); placeholder == "subjects" {
 				clean = normalizeSubjects
 			}
+			if list, ok := f.Value.(pflag.SliceValue); ok && (f.Name == "endpoint" || f.Name == "ops") {
+				f.Value = lastList{f.Value, list}
+			}
 		case "bool", "stringArray":
 			return
 		}
@@ -64,6 +68,16 @@ type normalizedValue struct {
 
 // Set implements pflag.Value.
 func (v normalizedValue) Set(text string) error { return v.Value.Set(v.clean(text)) }
+
+// lastList is a list of URLs that a repeated flag replaces. If a wrapper script names one cluster and its user another,
+// a joined list would send the request to the wrapper's.
+type lastList struct {
+	pflag.Value
+	list pflag.SliceValue
+}
+
+// Set implements pflag.Value.
+func (v lastList) Set(text string) error { return errors.Join(v.list.Replace(nil), v.Value.Set(text)) }
 
 // Trim removes surrounding white space, byte order marks and zero-width spaces.
 func Trim(text string) string {

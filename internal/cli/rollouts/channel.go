@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -136,6 +137,9 @@ func runChannelSet(ctx context.Context, env *command.Env, opts *channelSetOption
 	if err != nil {
 		return err
 	}
+	if err := opts.checkFolders(ctx, env, c, old.Policy); err != nil {
+		return err
+	}
 	policy := opts.applyFlags(env, old.Policy, int(tolerance))
 	ifUnchanged := client.ChannelWriteOptions{IfRevision: old.Revision}
 	channel, err := c.SetChannel(ctx, opts.namespace, opts.name, policy, ifUnchanged)
@@ -147,6 +151,24 @@ func runChannelSet(ctx context.Context, env *command.Env, opts *channelSetOption
 		opts.warnOfStableLayers(ctx, env, c, channel)
 	}
 	return env.ShowWrite(channel, channel.Revision)
+}
+
+// checkFolders refuses a mistyped --prefix or --layer. It accepts those that the channel already has.
+func (o *channelSetOptions) checkFolders(
+	ctx context.Context, env *command.Env, c *client.Client, old client.ChannelPolicy,
+) error {
+	for _, layer := range o.layers {
+		if slices.Contains(old.Layers, layer) {
+			continue
+		}
+		if err := env.CheckSpelling(ctx, c, o.namespace, layer); err != nil {
+			return err
+		}
+	}
+	if o.prefix == old.Prefix {
+		return nil
+	}
+	return env.CheckPrefix(ctx, c, o.namespace, o.prefix, client.ReadOptions{})
 }
 
 // applyFlags returns p with the values of the flags that the user passed.
@@ -186,7 +208,6 @@ func (o *channelSetOptions) readOrDefault(
 	if !errors.Is(err, client.CodeNoChannel) {
 		return channel, err
 	}
-	env.WarnIfMatchesSiblings(ctx, c, o.namespace, o.prefix, client.ReadOptions{})
 	return &client.Channel{Policy: client.ChannelPolicy{Prefix: folder}}, nil
 }
 

@@ -1,7 +1,7 @@
 // Package transfer holds the commands import and export. Package cli adds them to the tree. The
 // file formats are in internal/format/exchange.
 //
-// Every write of an import is conditional on the key as it was read.
+// Every write of an import is conditional on the keys as they were read.
 //
 //	export.go           export
 //	format.go           the --format flag
@@ -9,7 +9,7 @@
 //	import_check.go     warnings, and the checks of --strict
 //	import_compare.go   comparing the source with the store
 //	import_refusals.go  the dry runs that find the refused keys
-//	import_batch.go     writing in batches
-//	import_atomic.go    writing in one transaction
+//	import_batch.go     writing in one transaction, or in batches
+//	import_commit.go    conflicts with other writers
 //	import_write.go     one request, and its retry after a lost response
 package transfer

@@ -76,6 +76,9 @@ func runExport(ctx context.Context, env *command.Env, opts *exportOptions) error
 		return err
 	}
 	defer c.Close()
+	if err := env.CheckPrefix(ctx, c, opts.namespace, opts.Prefix, opts.ReadOptions); err != nil {
+		return err
+	}
 	opts.Values = true
 	progress := command.NewProgress(env, 0)
 	count := 0
@@ -98,7 +101,9 @@ func runExport(ctx context.Context, env *command.Env, opts *exportOptions) error
 	if err != nil {
 		return err
 	}
-	env.WarnPrefix(ctx, c, opts.namespace, opts.Prefix, opts.ReadOptions)
+	if count == 0 {
+		env.WarnIfEmpty(ctx, c, opts.namespace, opts.Prefix, opts.ReadOptions)
+	}
 	return errors.Join(closeExport(env, to), buffer.Flush())
 }
 

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/cli/schemacheck"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -27,8 +26,7 @@ func (i *importer) writeAndConfirm(ctx context.Context, changes []change) (revis
 	defer cancel()
 	// A write that only creates keys needs an idempotency key to be resent safely. A dry run needs none.
 	send := i.sendCreates
-	updatesKey := slices.ContainsFunc(changes, func(c change) bool { return !c.options.IfAbsent })
-	if updatesKey || i.opts.dryRun {
+	if slices.ContainsFunc(changes, change.updatesKey) || i.opts.dryRun {
 		send = i.sendUpdates
 	}
 	revision, responseMayBeLost, err := send(ctx, changes)
@@ -38,15 +36,12 @@ func (i *importer) writeAndConfirm(ctx context.Context, changes []change) (revis
 	// Find the first key that lacks the imported value, and the oldest revision among those that have it.
 	differingKey := ""
 	oldest := uint64(math.MaxUint64)
-	keys := make([]string, len(changes))
-	for n, c := range changes {
-		keys[n] = c.key
-	}
-	readErr := schemacheck.ReadKeys(ctx, i.env, i.client, i.opts.namespace, keys, func(n int, current *client.Entry) {
-		if changes[n].isStoredIn(current) {
+	writes := neededWrites(changes)
+	readErr := i.readKeys(ctx, keysOf(writes), client.ReadOptions{}, func(n int, current *client.Entry) {
+		if writes[n].isStoredIn(current) {
 			oldest = min(oldest, current.Revision)
 		} else {
-			differingKey = cmp.Or(differingKey, keys[n])
+			differingKey = cmp.Or(differingKey, writes[n].key)
 		}
 	})
 	switch {
@@ -124,4 +119,14 @@ func (i *importer) sendUpdates(ctx context.Context, changes []change) (
 			return 0, true, err
 		}
 	}
+}
+
+// sendWithDeletes applies changes and deletes as one revision. A dry run sends nothing.
+func (i *importer) sendWithDeletes(ctx context.Context, changes []change, deletes []client.Condition) (uint64, error) {
+	if i.opts.dryRun {
+		return 0, nil
+	}
+	txn := i.transaction(changes)
+	command.AddDeletes(&txn, deletes)
+	return i.pruner.Send(ctx, txn)
 }

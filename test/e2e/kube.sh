@@ -19,18 +19,9 @@ cd "$(dirname "$0")/../.."
 . test/e2e/lib.sh
 root=$PWD
 
-# The rows "upgrade from VERSION" start from these commits.
-releases='
-0.2.0=cb7a05bbc0bc41c40de417f6b8c7036bd7e7cf02
-0.3.0=fd9ea61124434ec2904e151ffae693b01514b107
-0.4.0=fb3cae3eecf8629933ddcabde47317816a344e02
-0.5.0=fa75a137ce82b1d163586251a3cbae37e3a6fbf4
-0.6.0=e7cf30fdd0cbe554541b5bedbd728a91ad66b032
-0.7.0=a00e0cf9d9816e44eb02d94619b7e36f06883bfc
-0.8.0=9282f4e1e532a1b1b46bdb5ed741ee64b24a00a2
-0.9.0=6b7dcd9b7a483cb874cc70a475b8476fe52c5e75
-0.10.0=39d7f3fe39f4df9da9c45395b1d70a65e8cd7b33
-0.11.0=41ff4234dfc8971c240e8265de212ba6849db9d8'
+# The rows that upgrade start from this release. test/compat/release names it too.
+release=0.12.0
+release_commit=801d97fe8aeda840fa199e8fae03259f277c34d7
 cache=${CONCLAVE_KUBE_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/conclave-kube}
 release_cache=$cache/releases
 # The row "compare with Reloader" runs this version.
@@ -94,7 +85,7 @@ load_images() {
 prepare_make_rows() {
 	is_selected "follow the README" || is_selected "deploy from a private registry" ||
 		is_selected "publish, verify and install a release" || return 0
-	make --silent bin/imagetool bin/linux-amd64 bin/linux-arm64
+	make --silent bin/imagetool $(printf 'bin/linux-%s ' ${ARCHS:-amd64 arm64})
 	export PATH="$root/bin/signing-tools/bin:$PATH"
 }
 
@@ -116,29 +107,22 @@ prepare_release_rows() {
 	go -C test/harness/s3/server mod download
 	if is_selected "compare with Reloader"; then load_reloader; fi
 
-	export CONCLAVE_RELEASED_CHARTS="$work/released"
-	mkdir "$CONCLAVE_RELEASED_CHARTS"
-	for release in $releases; do
-		version=${release%=*} commit=${release#*=}
-		is_selected "upgrade from $version" || is_selected "paced upgrade from $version" ||
-			is_selected "go back to $version" || is_selected "downgrade to $version" || continue
-		git cat-file -e "$commit" 2>/dev/null || continue # The row reports that a shallow clone lacks the commit.
-		built=$release_cache/$version-$(go env GOARCH)
-		[ -d "$built" ] || build_release "$version" "$commit" "$built"
-		ln -s "$(realpath "$built")" "$CONCLAVE_RELEASED_CHARTS/$version"
-		bin/kube load "conclave:$version" "$built"/*.tar
-		bin/kube image "conclave-shell:$version" "$built/conclave=/conclave" $shell
-		if is_selected "downgrade to $version"; then load_unversioned "$version" "$built"/*.tar; fi
+	for row in "upgrade from" "go back to" "upgrade open clusters from" "pace an upgrade from" "downgrade to"; do
+		if is_selected "$row the last release"; then
+			load_release
+			break
+		fi
 	done
 }
 
-# load_unversioned VERSION ARCHIVE loads a release's image under a tag that is no version number.
-load_unversioned() {
-	mkdir "$work/image-$1"
-	tar -xf "$2" -C "$work/image-$1"
-	sed -i "s/conclave:$1/conclave:unversioned-$1/" "$work/image-$1/manifest.json"
-	tar -cf "$work/image-$1.tar" -C "$work/image-$1" .
-	bin/kube load "conclave:unversioned-$1" "$work/image-$1.tar"
+# load_release gives the nodes the release's images, and the test its chart and command line.
+load_release() {
+	git cat-file -e "$release_commit" 2>/dev/null || return 0 # The row reports that a shallow clone lacks the commit.
+	built=$release_cache/$release-$(go env GOARCH)
+	[ -d "$built" ] || build_release "$release" "$release_commit" "$built"
+	export CONCLAVE_RELEASE="$built"
+	bin/kube load "conclave:$release" "$built"/*.tar
+	bin/kube image "conclave-shell:$release" "$built/conclave=/conclave" $shell
 }
 
 is_selected() {
@@ -166,9 +150,10 @@ build_release() {
 	mkdir -p "$source" "$release_cache"
 	git archive --output "$source.tar" "$2"
 	tar -xf "$source.tar" -C "$source"
-	make -s -C "$source" build VERSION="$1"
-	DIST=$source/dist VERSION=$1 IMAGE=conclave:$1 "$source/tools/dist.sh" chart image
-	cp "$source/bin/conclave" "$source/dist"
+	arch=$(go env GOARCH)
+	make -s -C "$source" bin/imagetool "bin/linux-$arch" VERSION="$1"
+	DIST=$source/dist VERSION=$1 IMAGE=conclave:$1 ARCH=$arch "$source/tools/dist.sh" chart image
+	cp "$source/bin/linux-$arch/conclave" "$source/dist"
 	mv "$source/dist" "$3.$$" # This may copy to another file system.
 	mv "$3.$$" "$3"
 }

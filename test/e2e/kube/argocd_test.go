@@ -22,7 +22,7 @@ func (s *suite) protectUnderArgo(t *testing.T) {
 	a.startArgo()
 	s.allowRestarts(t)
 	s.loadWeb(t)
-	store.create(store.configSample("raftcluster.yaml", "replicas: 3", "replicas: 1\n  configFrom: {namespaces: ['*']}"))
+	store.create(openSample(1, allNamespaces))
 	store.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
 
 	protected, plain := a.manualApplications()

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
-
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/test/harness/s3"
 	"github.com/conclave-dev/conclave/test/tier"
@@ -79,9 +77,7 @@ func (p *fixture) checkRestored(original v1.RaftClusterStatus, began time.Time) 
 func (s *suite) restoreDeletedNamespace(t *testing.T) {
 	p := s.newFixture(t, "lost")
 	location, credentials := p.startS3()
-	key, err := age.GenerateX25519Identity()
-	p.must(err)
-	sample := p.edit(p.sample(location), "# recipients: [age1...]", "recipients: ["+key.Recipient().String()+"]")
+	sample := p.sample(location)
 	began := time.Now()
 	p.create(credentials, sample)
 	p.connect()
@@ -104,8 +100,7 @@ func (s *suite) restoreDeletedNamespace(t *testing.T) {
 	oldAdmin := p.adminToken
 	p.ctl("delete", "namespace", p.namespace)
 	began = time.Now()
-	p.create(credentials, secretManifest("age", "identity: "+key.String()),
-		p.withRestore(sample, "identitySecretName: age, "))
+	p.create(credentials, p.withRestore(sample, ""))
 	p.checkRestored(original, began)
 	p.expect(0, oldAdmin, "GET /v1/kv/pay/db/url", "", "401")
 	if log := p.awaitOutput("checkout", "postgres://typo"); strings.Contains(log, "not_found") ||

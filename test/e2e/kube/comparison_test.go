@@ -151,8 +151,7 @@ func (s *suite) compareTools(t *testing.T) {
 		targets:        store.startPrometheus(),
 		requestTimeout: 2 * time.Second,
 	}
-	store.create(store.configSample("raftcluster.yaml", "access: {}",
-		"configFrom: {namespaces: ['*']}\n  access: {mode: Enforced}"))
+	store.create(sizedSample(3, allNamespaces))
 	store.connect()
 	s.run(t, "kubectl", "--namespace=default", "rollout", "status", "deployment/reloader-reloader")
 

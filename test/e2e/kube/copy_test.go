@@ -34,7 +34,7 @@ func (s *suite) copyCluster(t *testing.T) {
 		return s.run(t, "kubectl", append([]string{"--namespace", copyNamespace}, args...)...)
 	}
 	since := "--since-time=" + time.Now().UTC().Format(time.RFC3339)
-	inCopy("apply", "--filename", "../../../config/samples/raftcluster.yaml")
+	s.applySampleIn(t, copyNamespace)
 	clone := new(v1.RaftCluster)
 	s.await(t, "the copy's status to name the cause", settleTimeout, func(ctx context.Context) (bool, any) {
 		if err := s.client.Get(ctx, client.ObjectKey{Namespace: copyNamespace, Name: sampleCluster}, clone); err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,8 +11,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-
-	releases "github.com/conclave-dev/conclave/test/compat/release"
 )
 
 // readerScripts has a shell script for each kind of reader. Each prints its team's value.
@@ -26,12 +23,11 @@ var readerScripts = map[string]string{
 		`reader.ConfigReader('$TEAM', 'live', 'app.json', print).start(); time.sleep(3600)"`,
 }
 
-// loadReaders gives the nodes the image conclave-readers:e2e. Its Go cache is that of 0.7.0, which ends at a 403.
+// loadReaders gives the nodes the image conclave-readers:e2e.
 func (s *suite) loadReaders(t *testing.T) {
 	p := &fixture{suite: s, t: t}
-	source := releases.V070.Source(t)
-	p.must(os.CopyFS(source+"/cmd/cache", os.DirFS("testdata/cache")))
-	s.run(t, "env", "CGO_ENABLED=0", "go", "-C", source, "build", "-trimpath", "-ldflags=-s -w", "./cmd/cache")
+	cache := filepath.Join(t.TempDir(), "cache")
+	s.run(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-ldflags=-s -w", "-o", cache, "./testdata/cache")
 
 	const python = "/usr/bin/python3"
 	library := strings.TrimSpace(s.run(t, python, "-c", "import sysconfig; print(sysconfig.get_path('stdlib'))"))
@@ -44,7 +40,7 @@ func (s *suite) loadReaders(t *testing.T) {
 		return err
 	}))
 	files = append(files,
-		source+"/cache=/cache", "../../../bin/conclave=/conclave", "../../../examples/reader.py=/reader.py")
+		cache+"=/cache", "../../../bin/conclave=/conclave", "../../../examples/reader.py=/reader.py")
 	slices.Sort(files)
 	s.run(t, "kube", append([]string{"image", "conclave-readers:e2e"}, slices.Compact(files)...)...)
 }

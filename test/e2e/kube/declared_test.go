@@ -8,7 +8,6 @@ import (
 	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	releases "github.com/conclave-dev/conclave/test/compat/release"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -29,7 +28,8 @@ func (s *suite) startProduction(t *testing.T, shop, pay *fixture, edits ...strin
 	shop.create()
 	pay.create()
 	shop.enforceNetworkPolicies()
-	sample := shop.configSample("production.yaml", append(edits, "pay", pay.namespace, "17 3 * * *", "17 3 29 2 *")...)
+	sample := shop.configSample("production.yaml", append(edits, "pay", pay.namespace, "17 3 * * *", "17 3 29 2 *",
+		"age1...", s.backupKey.Recipient().String())...)
 	_, err := s.try(t.Context(), sample, "kubectl", "apply", "--filename=-")
 	shop.must(err)
 	log := pay.awaitOutput("checkout", "postgres://db")
@@ -64,7 +64,7 @@ func (s *suite) manageTeams(t *testing.T) {
 		for _, team := range teams {
 			entries += team.entry() + ", "
 		}
-		p.create(sharedCluster(`access: {mode: Enforced}, tls: {caSecretName: cfg-own-ca},
+		p.create(sharedCluster(`tls: {caSecretName: cfg-own-ca},
   backup: {schedule: "17 3 29 2 *", to: {claimName: backups}}, store: {namespaces: [`+entries+"]}, "+fields, teams...))
 		p.connect()
 		for _, team := range teams {
@@ -128,7 +128,7 @@ func (s *suite) closeOpenCluster(t *testing.T) {
 	s.loadReaders(t)
 	p := s.newFixture(t, "open")
 	team := p.newTenant("reading")
-	p.create(sharedCluster("access: {}", team))
+	p.create(sharedCluster("access: {mode: Open}", team))
 	p.awaitReason(v1.ConditionAccessGuarded, v1.ReasonAccessOpen, "")
 	p.connectInAnyMode()
 	if !strings.HasSuffix(strings.TrimSpace(p.ctl("get", "raftcluster")), v1.ReasonAccessOpen) {
@@ -180,24 +180,4 @@ func (s *suite) closeOpenCluster(t *testing.T) {
 	began = commit("second", "{name: "+team.namespace+", rules: []}")
 	p.awaitStatus(token, "GET "+team.keyPath(), "403")
 	s.recordMeasurement("one changed rule among them -> in force", time.Since(began))
-}
-
-// goBackTo070 upgrades without a write to the store, declares rules, and finds them in force after the way back.
-func (s *suite) goBackTo070(t *testing.T) {
-	u := s.installRelease(t, releases.V070)
-	before := u.storeRevision()
-	u.upgradeChart()
-	after := u.storeRevision()
-	if after != before {
-		t.Errorf("the upgrade raised the store's revision from %s to %s", before, after)
-	}
-	u.put("/v1/kv/pay/db/url", "1")
-	u.put("/v1/kv/pay/public", "1")
-	u.patch(`{"access": {"rules": [{"who": ["anonymous"], "may": ["read"], "keys": ["public"]}]},
-		"store": {"namespaces": [{"name": "pay", "rules": [{"who": ["anonymous"], "may": ["read"], "keys": ["db/"]}]}]}}`)
-	u.awaitReason(v1.ConditionStoreConfigured, v1.ReasonSettingsApplied, "")
-	u.goBack()
-	u.expect(0, "", "GET /v1/kv/pay/db/url", "", "200")
-	u.expect(1, "", "GET /v1/kv/pay/public", "", "200")
-	u.expect(2, "", "GET /v1/kv/pay/other", "", "401")
 }

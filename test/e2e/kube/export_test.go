@@ -50,7 +50,7 @@ func (s *suite) protectWorkloads(t *testing.T) {
 	if _, err := exec.LookPath("prometheus"); err == nil {
 		w.targets = w.startPrometheus()
 	}
-	w.create(w.configSample("raftcluster.yaml", "replicas: 3", "replicas: 1\n  configFrom: {namespaces: ['*']}"))
+	w.create(openSample(1, allNamespaces))
 	w.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
 	w.store, w.member = w.namespace, w.pod(t, w.namespace, "cfg-0").Status.PodIP
 	scenarios := []webScenario{

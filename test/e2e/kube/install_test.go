@@ -112,10 +112,35 @@ func (s *suite) uninstallChart(t *testing.T) {
 	}
 }
 
-// applySample applies the sample RaftCluster.
+// openAccess is the field that lets the rows about other subjects read and write without credentials.
+const openAccess = "access: {mode: Open}"
+
+// openSample returns the README's RaftCluster, but open, and with further fields of its spec.
+func openSample(replicas int, fields string) string {
+	return sizedSample(replicas, openAccess+", "+fields)
+}
+
+// sizedSample returns a RaftCluster with the README's name, volumes and resources, and further fields of its spec.
+func sizedSample(replicas int, fields string) string {
+	return raftCluster(sampleCluster, fmt.Sprintf(`replicas: %d, storage: {size: 1Gi},
+  pod: {resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 512Mi}}}, %s`, replicas, fields))
+}
+
+// allNamespaces is the field that lets every Kubernetes namespace have ConfigSets, channels and exports.
+const allNamespaces = "configFrom: {namespaces: ['*']}"
+
+// applySample applies the open sample RaftCluster in testNamespace.
 func (s *suite) applySample(t *testing.T) {
 	t.Helper()
-	s.kubectl(t, "apply", "--filename", "../../../config/samples/raftcluster.yaml")
+	s.applySampleIn(t, testNamespace)
+}
+
+func (s *suite) applySampleIn(t *testing.T, namespace string) {
+	t.Helper()
+	_, err := s.try(t.Context(), openSample(3, ""), "kubectl", "--namespace", namespace, "apply", "--filename=-")
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 func (s *suite) formCluster(t *testing.T) {
@@ -158,12 +183,9 @@ func (s *suite) checkSpread(t *testing.T) {
 }
 
 func (s *suite) useCluster(t *testing.T) {
-	value, err := os.ReadFile("../../../config/samples/raftcluster.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.runInPod(t, "put", "put", "app", "greeting", "--value", string(value))
-	if got := s.runInPod(t, "get", "get", "app", "greeting"); got != string(value) {
+	value := openSample(3, "")
+	s.runInPod(t, "put", "put", "app", "greeting", "--value", value)
+	if got := s.runInPod(t, "get", "get", "app", "greeting"); got != value {
 		t.Errorf("another pod reads %q, want %q", got, value)
 	}
 }

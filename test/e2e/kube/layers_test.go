@@ -16,7 +16,7 @@ func (s *suite) rollOutStagingOnly(t *testing.T) {
 	s.loadWeb(t)
 	w := &webFixture{fixture: s.newFixture(t, "layers")}
 	w.store = w.namespace
-	w.create(w.configSample("raftcluster.yaml", "replicas: 3", "replicas: 1\n  configFrom: {namespaces: ['*']}"))
+	w.create(openSample(1, allNamespaces))
 	w.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
 	w.watchPods()
 	commit := func(staging, prod string) {

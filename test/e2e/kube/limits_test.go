@@ -101,7 +101,7 @@ func (s *suite) runUnderArbitraryUID(t *testing.T) {
 		t.Errorf("the operator runs as %s, want %s", ids, uid)
 	}
 	spec := "replicas: 3, pod: {securityContext: {runAsUser: " + uid + ", runAsGroup: 0, fsGroup: " + uid + "}}"
-	if err := s.apply(t, raftCluster(name, spec)); err != nil {
+	if err := s.apply(t, raftCluster(name, spec+", "+openAccess)); err != nil {
 		t.Fatal(err)
 	}
 	s.awaitCondition(t, name, v1.ConditionReady, metav1.ConditionTrue)

@@ -200,7 +200,7 @@ func (s *suite) createOtherCluster(t *testing.T) {
 	t.Cleanup(func() {
 		_ = client.IgnoreNotFound(s.client.Delete(context.WithoutCancel(t.Context()), namespace))
 	})
-	s.run(t, "kubectl", "--namespace", otherNamespace, "apply", "--filename", "../../../config/samples/raftcluster.yaml")
+	s.applySampleIn(t, otherNamespace)
 }
 
 // awaitOtherGone waits until otherNamespace is deleted.

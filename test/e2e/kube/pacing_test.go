@@ -14,17 +14,17 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	releases "github.com/conclave-dev/conclave/test/compat/release"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // pacingRows need a Kubernetes without the CRDs, and leave it so.
 var pacingRows = []row{{
-	name: "paced upgrade from 0.5.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).paceUpgrade,
+	name: "pace an upgrade from the last release", tier: tier.Release, needs: aWriter | nodeControl,
+	run:      (*suite).paceUpgrade,
 	expected: "Five clusters upgrade two at a time, across a restart of the operator. Waiting clusters restart nothing. No write fails.",
 }, {
-	name: "downgrade to 0.5.0", tier: tier.Release, needs: nodeControl, run: (*suite).holdDowngrade,
-	expected: "The operator holds an image that lacks the feature level. A pinned cluster survives `helm rollback`. An unpinned one heals with the next upgrade.",
+	name: "downgrade to the last release", tier: tier.Release, needs: nodeControl, run: (*suite).downgradeOperator,
+	expected: "The operator holds an image that lacks the feature level. A pinned cluster survives `helm rollback`. The older operator creates and scales clusters with the new image.",
 }}
 
 const (
@@ -34,16 +34,13 @@ const (
 	sampleInterval = 500 * time.Millisecond
 )
 
-// smallCluster has long timeouts, so that fifteen members on one machine cause no elections.
-const smallCluster = `
-apiVersion: conclave.dev/v1
-kind: RaftCluster
-metadata: {name: %s}
-spec:
-  replicas: 3
-  raft: {heartbeatIntervalMilliseconds: 300, electionTimeoutMinMilliseconds: 2000, electionTimeoutMaxMilliseconds: 4000}
-  pod: {resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 512Mi}}}
-`
+// smallCluster returns a RaftCluster with further fields of its spec. It has long timeouts, so that fifteen members on
+// one machine cause no elections.
+func smallCluster(name, fields string) string {
+	return raftCluster(name, `
+  raft: {heartbeatIntervalMilliseconds: 300, electionTimeoutMinMilliseconds: 2000, electionTimeoutMaxMilliseconds: 4000},
+  pod: {resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 512Mi}}}, `+fields)
+}
 
 // clusterSnapshot holds the state that must not change while a cluster waits for its upgrade.
 type clusterSnapshot struct{ pods, config, template, image string }
@@ -116,21 +113,26 @@ func (u *installation) upgradeOperator() {
 	u.helm("upgrade", release, os.Getenv(variableChart), "--reset-then-reuse-values", "--set", values)
 }
 
+// startLightWriter starts a writer with one worker, for rows that run several clusters.
+func (u *installation) startLightWriter(cluster string) *writerPod {
+	w := &writerPod{suite: u.suite, name: "writer-" + cluster, keyPrefix: "writer", target: cluster}
+	u.startClientOf(u.t, cluster, w.name, u.writerImage, "", corev1.RestartPolicyNever,
+		"/writer", "--name="+w.keyPrefix, "--workers=1", "--pause=50ms", "--attempts=2", "--timeout=5s")
+	return w
+}
+
 func (s *suite) paceUpgrade(t *testing.T) {
-	u := s.prepareRelease(t, releases.V050)
+	u := s.prepareRelease(t)
 	u.helm("install", release, u.chart)
 	names := []string{sampleCluster, "two", "three", "four", "five"}
 	for _, name := range names {
-		u.applyAll(fmt.Sprintf(smallCluster, name))
+		u.applyAll(smallCluster(name, "replicas: 3, "+openAccess))
 	}
 	before := map[string]clusterSnapshot{}
 	var writers []*writerPod
 	for _, name := range names {
-		u.awaitImage(name, "conclave:"+u.from.Version, v1.ReasonAllGood)
-		w := &writerPod{suite: s, name: "writer-" + name, keyPrefix: "writer", target: name}
-		s.startClientOf(t, name, w.name, s.writerImage, "", corev1.RestartPolicyNever,
-			"/writer", "--name="+w.keyPrefix, "--workers=1", "--pause=50ms", "--attempts=2", "--timeout=5s")
-		writers = append(writers, w)
+		u.awaitImage(name, u.oldImage(), v1.ReasonAllGood)
+		writers = append(writers, u.startLightWriter(name))
 	}
 	for _, w := range writers {
 		w.awaitWrites(t, enoughWrites)
@@ -192,13 +194,13 @@ func (u *installation) watchPace(before map[string]clusterSnapshot) {
 	}
 }
 
-// holdDowngrade follows the section Downgrade of docs/operate/upgrade.md, with a store at a level
-// that the release lacks.
-func (s *suite) holdDowngrade(t *testing.T) {
-	u := s.prepareRelease(t, releases.V050)
+// downgradeOperator follows the section Downgrade of docs/operate/upgrade.md with a pinned image, so that the last
+// release's operator runs new members.
+func (s *suite) downgradeOperator(t *testing.T) {
+	u := s.prepareRelease(t)
 	u.helm("install", release, u.chart)
 	u.upgradeOperator()
-	u.applyAll(fmt.Sprintf(smallCluster, sampleCluster))
+	u.applyAll(smallCluster(sampleCluster, "replicas: 3, "+openAccess))
 	u.awaitImage(sampleCluster, u.image, v1.ReasonAllGood)
 	s.runInPod(t, "put", "put", "app", "greeting", "--value", "kept")
 	pvcs, err := s.objects(t.Context(), sampleCluster, pvcKind)
@@ -208,26 +210,47 @@ func (s *suite) holdDowngrade(t *testing.T) {
 		u.awaitImage(sampleCluster, u.image, reason)
 	}
 
-	setImage("conclave:unversioned-"+u.from.Version, v1.ReasonDowngradeHeld) // One member tries it.
 	before := u.snapshot(sampleCluster)
-	setImage("conclave:"+u.from.Version, v1.ReasonDowngradeHeld)
+	setImage("conclave:0.9.0", v1.ReasonDowngradeHeld) // The operator goes by the tag, so no pod needs this image.
 	u.expectSnapshot(sampleCluster, before)
-
 	setImage(u.image, v1.ReasonAllGood)
-	u.helm("rollback", release, "1")
-	s.await(t, "the older operator to apply the StatefulSet", fixtureTimeout, func(context.Context) (bool, any) {
-		got := u.ctl("get", "statefulset/cfg", `--output=jsonpath={.metadata.annotations.conclave\.dev/image}`)
-		return got == "", got
-	})
+
+	u.rollBackOperator()
+	u.createAndScale("plain", "tls: {mode: Disabled}")
+	u.createAndScale("minimal", "")
 	u.awaitImage(sampleCluster, u.image, v1.ReasonAllGood)
-	u.expectSnapshot(sampleCluster, before)
+	if got := u.snapshot(sampleCluster); got.pods != before.pods {
+		t.Errorf("the older operator changed the pinned members from\n%s\nto\n%s", before.pods, got.pods)
+	}
 
 	u.patch(`{"image": {"reference": null}}`)
-	u.awaitField("raftcluster/cfg", ".status.members[*].version", u.from.Version)
-	u.upgradeOperator()
-	u.awaitImage(sampleCluster, u.image, v1.ReasonAllGood)
+	u.awaitImage(sampleCluster, u.oldImage(), v1.ReasonAllGood)
 	s.checkPVCs(t, pvcs)
 	if got := s.runInPod(t, "get", "get", "app", "greeting"); got != "kept" {
 		t.Errorf("got the value %q, want kept", got)
 	}
+}
+
+// rollBackOperator returns the chart to the last release, and waits until the newer operator's pod is gone.
+func (u *installation) rollBackOperator() {
+	u.t.Helper()
+	u.helm("rollback", release, "1")
+	u.await(u.t, "only the older operator to run", fixtureTimeout, func(ctx context.Context) (bool, any) {
+		pods, err := u.operatorPods(ctx)
+		return len(pods) == 1 && pods[0].Spec.Containers[0].Image == u.oldImage(), fmt.Sprint(len(pods), " pods, ", err)
+	})
+}
+
+// createAndScale creates a cluster of one with the new image, scales it to three, delivers a key and deletes it.
+func (u *installation) createAndScale(name, fields string) {
+	u.t.Helper()
+	spec := "image: {reference: " + u.image + "}, storage: {retention: {whenDeleted: Delete}}, " + fields
+	u.applyAll(smallCluster(name, "replicas: 1, "+spec))
+	u.ctl("wait", "--for=condition=Ready", "--timeout=110s", "raftcluster/"+name)
+	u.applyAll(smallCluster(name, "replicas: 3, "+spec))
+	u.awaitImage(name, u.image, v1.ReasonAllGood)
+	u.applyAll(exportOf(name))
+	u.must(u.deliver(u.t.Context(), name, "hello"))
+	u.ctl("delete", "configexport/"+name, "configset/"+name)
+	u.eraseCluster(u.t, name)
 }

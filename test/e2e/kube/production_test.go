@@ -133,17 +133,18 @@ func (p *fixture) sample(location string) string {
 	cluster, _, _ := strings.Cut(documents[0], "\n\n  # Each team")
 	manual := strings.Join([]string{cluster, documents[2], documents[3]}, "\n---\n")
 	return p.edit(manual, "namespace: pay", "namespace: shop", "shop", p.namespace, "curlimages/curl:8.17.0",
-		"conclave-curl:e2e", "17 3 * * *", "17 3 29 2 *",
+		"conclave-curl:e2e", "17 3 * * *", "17 3 29 2 *", "age1...", p.backupKey.Recipient().String(),
 		`s3: {endpoint: "https://s3.example.com", bucket: backups, prefix: cfg, secretName: cfg-s3}`, location)
 }
 
-// create applies the namespace, the Secret of keys and the documents as one manifest.
+// create applies the namespace, the Secrets of keys and the documents as one manifest.
 func (p *fixture) create(documents ...string) {
 	p.t.Helper()
 	namespace := "apiVersion: v1\nkind: Namespace\nmetadata: {name: " + p.namespace +
 		", labels: {pod-security.kubernetes.io/enforce: restricted}}"
 	keys := secretManifest("cfg-keys", fmt.Sprintf("keys: %q", strings.Join(p.keys, "\n")))
-	_, err := p.try(p.t.Context(), strings.Join(append([]string{namespace, keys}, documents...), "\n---\n"),
+	identity := secretManifest("cfg-identity", "identity: "+p.backupKey.String())
+	_, err := p.try(p.t.Context(), strings.Join(append([]string{namespace, keys, identity}, documents...), "\n---\n"),
 		"kubectl", "--namespace", p.namespace, "apply", "--filename=-")
 	p.must(err)
 }

@@ -40,7 +40,7 @@ func (s *suite) protectChart(t *testing.T) {
 	s.allowRestarts(t)
 	s.loadWeb(t)
 	store := s.newFixture(t, "helm")
-	store.create(store.configSample("raftcluster.yaml", "replicas: 3", "replicas: 1\n  configFrom: {namespaces: ['*']}"))
+	store.create(openSample(1, allNamespaces))
 	store.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
 	var running sync.WaitGroup
 	for name, scenario := range map[string]func(*helmFixture){

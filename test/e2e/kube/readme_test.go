@@ -53,15 +53,11 @@ func (s *suite) followReadme(t *testing.T) {
 	p.removeInstallation()
 }
 
-// TestTheReadmeShowsTheSampleCluster lets the README share what the tests prove about the sample, such as its memory.
+// TestTheReadmeShowsTheSampleCluster lets the README share what the rows prove about their cluster, such as its memory.
 func TestTheReadmeShowsTheSampleCluster(t *testing.T) {
 	manifest := regexp.MustCompile(`(?s)<<'END'\n(.*?)\nEND\n`).FindStringSubmatch(readmeCommands(t))
 	if manifest == nil {
 		t.Fatal("the README's commands have no manifest")
-	}
-	sample, err := os.ReadFile("../../../config/samples/raftcluster.yaml")
-	if err != nil {
-		t.Fatal(err)
 	}
 	quickstart, err := os.ReadFile("../../../config/samples/quickstart.yaml")
 	if err != nil {
@@ -74,14 +70,11 @@ func TestTheReadmeShowsTheSampleCluster(t *testing.T) {
 	if err := yaml.Unmarshal([]byte(manifest[1]), &got); err != nil {
 		t.Fatal(err)
 	}
-	if err := yaml.Unmarshal(sample, &want); err != nil {
+	if err := yaml.Unmarshal([]byte(sizedSample(3, "")), &want); err != nil {
 		t.Fatal(err)
 	}
-	// The README's cluster is closed, and the sample is open.
-	spec := got["spec"].(map[string]any)
-	spec["access"] = map[string]any{}
-	delete(spec, "store")
+	delete(got["spec"].(map[string]any), "store") // It holds the README's rule.
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("the README shows\n%v\nbut config/samples/raftcluster.yaml is\n%v", got, want)
+		t.Errorf("the README shows\n%v\nbut the rows use\n%v", got, want)
 	}
 }

@@ -65,6 +65,7 @@ var rows = slices.Concat(
 		},
 	},
 	pluginRows,
+	closedRows,
 	failureRows,
 	partitionRows,
 	recoveryRows,
@@ -94,6 +95,7 @@ var rows = slices.Concat(
 	configRows,
 	channelRows,
 	exportRows,
+	explainRows,
 	comparisonRows,
 	limitRows,
 	[]row{

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/kubernetes"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
@@ -31,9 +32,9 @@ const (
 	variableNextImage = "CONCLAVE_NEXT_IMAGE"
 	// variableChart names a packaged chart. Default: the chart's directory.
 	variableChart = "CONCLAVE_CHART"
-	// variableReleasedCharts names a folder with VERSION/conclave-VERSION.tgz for releases. The
-	// nodes then have their images, and conclave-shell:VERSION with their agent and a shell.
-	variableReleasedCharts = "CONCLAVE_RELEASED_CHARTS"
+	// variableRelease names a folder with the last release's conclave-VERSION.tgz and command line. The
+	// nodes then have its image, and conclave-shell:VERSION with its agent and a shell.
+	variableRelease = "CONCLAVE_RELEASE"
 	// variableReloader names Reloader's own manifest. The nodes then have its program as reloader:e2e.
 	variableReloader = "CONCLAVE_RELOADER_MANIFEST"
 	// variableKube is set by `kube exec` of test/kube. It means that the command
@@ -48,7 +49,7 @@ const (
 	release           = "conclave"
 	operatorNamespace = "conclave-system"
 	testNamespace     = "conclave-e2e"
-	// sampleCluster is the name in config/samples/raftcluster.yaml.
+	// sampleCluster is the name of the RaftCluster in the README and the samples.
 	sampleCluster = "cfg"
 )
 
@@ -60,6 +61,8 @@ type suite struct {
 	client       client.Client
 	clientset    *kubernetes.Clientset
 	measurements []measurement
+	// backupKey encrypts the backups of the production sample.
+	backupKey *age.X25519Identity
 	// selected counts the rows that this run has selected.
 	selected int
 	// writers counts the writer pods that this run has started.
@@ -105,6 +108,9 @@ func newSuite(t *testing.T) *suite {
 	}
 	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
 	if err != nil {
+		t.Fatal(err)
+	}
+	if s.backupKey, err = age.GenerateX25519Identity(); err != nil {
 		t.Fatal(err)
 	}
 	config.QPS = -1 // No rate limit: the poll interval already bounds the requests.

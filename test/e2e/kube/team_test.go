@@ -47,8 +47,8 @@ func (s *suite) deliverThroughLosses(t *testing.T) {
 	m := &team{fixture: s.newFixture(t, "team"), store: s.newFixture(t, "store"), set: "app", revisions: map[int]int64{}}
 	location, secrets := m.store.startS3()
 	secrets += "\n---\n" + m.newCA()
-	sample := m.edit(m.store.sample(location), "# tls: {", "tls: {", "\n  access:",
-		"\n  configFrom: {namespaces: ["+m.namespace+"]}\n  access:")
+	sample := m.edit(m.store.sample(location), "# tls: {", "tls: {", "\n  encryption:",
+		"\n  configFrom: {namespaces: ["+m.namespace+"]}\n  encryption:")
 	m.store.create(secrets, sample)
 	m.create()
 	m.seen = m.recordObservations()

@@ -6,38 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	releases "github.com/conclave-dev/conclave/test/compat/release"
+	v1 "github.com/conclave-dev/conclave/api/v1"
 )
-
-// goBackTo080 takes a protected Deployment through the upgrade and back, with the command line of 0.8.0 throughout.
-func (s *suite) goBackTo080(t *testing.T) {
-	s.loadWeb(t)
-	u := s.installRelease(t, releases.V080)
-	u.deployProtected("v1", "good")
-	u.expectDeployStaysFinished("the upgrade", u.upgradeChart)
-	u.deployProtected("v2", "better") // The old conclave wait meets the reason Baking.
-	u.expectDeployStaysFinished("the rollback", u.goBack)
-	u.deployProtected("v2", "good")
-	u.deleteProtected()
-}
-
-func (s *suite) goBackTo090(t *testing.T) {
-	s.goBackAfterOpenBake(t, releases.V090)
-}
-
-func (s *suite) goBackTo0100(t *testing.T) {
-	s.goBackAfterOpenBake(t, releases.V0100)
-}
-
-func (s *suite) goBackTo0110(t *testing.T) {
-	s.goBackAfterOpenBake(t, releases.V0110)
-}
 
 // goBackAfterOpenBake upgrades while a protected Deployment bakes, and goes back. It uses the release's command line
 // throughout.
-func (s *suite) goBackAfterOpenBake(t *testing.T, from releases.Release) {
+func (s *suite) goBackAfterOpenBake(t *testing.T) {
 	s.loadWeb(t)
-	u := s.installRelease(t, from)
+	u := s.installRelease(t)
 	u.deployProtected("v1", "good")
 	u.applyProtected("v2", "better", "150s")
 	u.awaitProtectedMode("better")
@@ -56,7 +32,13 @@ func (s *suite) goBackAfterOpenBake(t *testing.T, from releases.Release) {
 	if after := u.protectedContainers(); after != before {
 		t.Errorf("the upgrade changed the protected containers from %q to %q", before, after)
 	}
+	u.put("/v1/kv/pay/db/url", "1")
+	u.patch(`{"store": {"namespaces": [{"name": "pay", "rules": [{"who": ["anonymous"], "may": ["read"], "keys": ["db/"]}]}]}}`)
+	u.awaitReason(v1.ConditionStoreConfigured, v1.ReasonSettingsApplied, "")
+
 	u.expectDeployStaysFinished("the rollback", u.goBack)
+	u.expect(0, "", "GET /v1/kv/pay/db/url", "", "200")
+	u.expect(1, "", "GET /v1/kv/pay/other", "", "401")
 	u.deployProtected("v2", "good")
 	u.deleteProtected()
 }

@@ -21,60 +21,18 @@ import (
 
 // upgradeRows come first, because they need a Kubernetes without the CRDs. They leave it so.
 var upgradeRows = []row{{
-	name: "upgrade from 0.2.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom020,
-	expected: "No application restarts, also at level 5. Old agents and exports get the next change. A rollout completes. No read or write fails.",
-}, {
-	name: "upgrade from 0.3.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom030,
-	expected: "No application restarts, also at level 6. A running rollout completes with old and new agents and an export. No read or write fails.",
-}, {
-	name: "upgrade from 0.4.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom040,
-	expected: "No application restarts, also at level 7. A running rollout completes with old and new agents and an export. No read or write fails.",
-}, {
-	name: "upgrade from 0.5.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom050,
-	expected: "No application restarts, also at level 8. A running rollout completes with old and new agents and an export. No read or write fails.",
-}, {
-	name: "go back to 0.5.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo050,
-	expected: "After an upgrade at level 7, `helm rollback` restarts no application. Agents and exports get the next change. No read or write fails.",
-}, {
-	name: "upgrade from 0.6.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom060,
+	name: "upgrade from the last release", tier: tier.Release, needs: aWriter | nodeControl,
+	run:      (*suite).upgradeDuringRollout,
 	expected: "No application restarts. A running rollout completes with old and new agents and an export. No read or write fails.",
 }, {
-	name: "go back to 0.6.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo060,
-	expected: "After an upgrade, `helm rollback` restarts no application. Agents and exports get the next change. No read or write fails.",
+	name: "go back to the last release", tier: tier.Release, needs: aWriter | nodeControl,
+	run:      (*suite).goBackAfterOpenBake,
+	expected: "An open bake ends after the upgrade. `helm rollback` restarts no application, and declared rules stay in force. No read or write fails.",
 }, {
-	name: "upgrade from 0.7.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom070,
-	expected: "No application restarts. A running rollout completes with old and new agents and an export. No read or write fails.",
-}, {
-	name: "go back to 0.7.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo070,
-	expected: "The upgrade writes nothing to the store. After `helm rollback`, declared rules stay in force. No read or write fails.",
-}, {
-	name: "upgrade from 0.8.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom080,
-	expected: "No application restarts. A running rollout completes with old and new agents and an export. No read or write fails.",
-}, {
-	name: "go back to 0.8.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo080,
-	expected: "After an upgrade, `helm rollback` restarts no application. Agents and exports get the next change. No read or write fails.",
-}, {
-	name: "upgrade from 0.9.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom090,
-	expected: "No application restarts, also at level 9. A running rollout completes with old and new agents and an export. No read or write fails.",
-}, {
-	name: "go back to 0.9.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo090,
-	expected: "An open bake ends after the upgrade. At level 8, `helm rollback` restarts no application. No read or write fails.",
-}, {
-	name: "upgrade from 0.10.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom0100,
-	expected: "No application restarts. A running rollout completes with old and new agents and an export. No read or write fails.",
-}, {
-	name: "go back to 0.10.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo0100,
-	expected: "An open bake ends after the upgrade. `helm rollback` restarts no application. No read or write fails.",
-}, {
-	name: "upgrade from 0.11.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom0110,
-	expected: "No application restarts. A running rollout completes with old and new agents and an export. No read or write fails.",
-}, {
-	name: "go back to 0.11.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo0110,
-	expected: "An open bake ends after the upgrade. `helm rollback` restarts no application. No read or write fails.",
+	name: "upgrade open clusters from the last release", tier: tier.Release, needs: aWriter | nodeControl,
+	run:      (*suite).upgradeOpenClusters,
+	expected: "Stores at level 5 are raised, also with a pinned image. All stay open, say so, and can go back. No read, write or delivery fails.",
 }}
-
-// highestLevel is the highest feature level of the work tree's node.
-const highestLevel = 9
 
 // runnerPod runs a program under the agent of a release. The program prints a line at each start.
 const runnerPod = `
@@ -110,65 +68,7 @@ type installation struct {
 	greetings []string
 }
 
-func (s *suite) upgradeFrom020(t *testing.T) {
-	u := s.installRelease(t, releases.V020)
-	w := u.upgradeUnderLoad(func() {})
-	u.change("howdy")
-	w.mark(t, "changed")
-	u.rollOut("ahoy")
-	s.expectNoFailedRequest(t, "upgrade from 0.2.0", w.stop(t))
-}
-
-func (s *suite) upgradeFrom030(t *testing.T) {
-	s.upgradeDuringRollout(t, releases.V030)
-}
-
-func (s *suite) upgradeFrom040(t *testing.T) {
-	s.upgradeDuringRollout(t, releases.V040)
-}
-
-func (s *suite) upgradeFrom050(t *testing.T) {
-	s.upgradeDuringRollout(t, releases.V050)
-}
-
-func (s *suite) upgradeFrom060(t *testing.T) {
-	s.upgradeDuringRollout(t, releases.V060)
-}
-
-func (s *suite) upgradeFrom070(t *testing.T) {
-	s.upgradeDuringRollout(t, releases.V070)
-}
-
-func (s *suite) upgradeFrom080(t *testing.T) {
-	s.upgradeDuringRollout(t, releases.V080)
-}
-
-func (s *suite) upgradeFrom090(t *testing.T) {
-	s.upgradeDuringRollout(t, releases.V090)
-}
-
-func (s *suite) upgradeFrom0100(t *testing.T) {
-	s.upgradeDuringRollout(t, releases.V0100)
-}
-
-func (s *suite) upgradeFrom0110(t *testing.T) {
-	s.upgradeDuringRollout(t, releases.V0110)
-}
-
-func (s *suite) goBackTo050(t *testing.T) {
-	s.goBackTo(t, releases.V050)
-}
-
-func (s *suite) goBackTo060(t *testing.T) {
-	s.goBackTo(t, releases.V060)
-}
-
-// goBackTo follows the changelog's way back, for an installation that uses no new field.
-func (s *suite) goBackTo(t *testing.T, from releases.Release) {
-	u := s.installRelease(t, from)
-	u.upgradeChart()
-	u.goBack()
-}
+func (u *installation) oldImage() string { return "conclave:" + u.from.Version }
 
 // goBack rolls an upgraded chart back under load.
 func (u *installation) goBack() {
@@ -179,13 +79,12 @@ func (u *installation) goBack() {
 	w.mark(t, "asked")
 
 	began := time.Now()
-	oldImage := "conclave:" + u.from.Version
 	u.helm("rollback", release, "1")
-	u.awaitImage(sampleCluster, oldImage, v1.ReasonAllGood)
+	u.awaitImage(sampleCluster, u.oldImage(), v1.ReasonAllGood)
 	s.recordReadyTime("helm rollback -> AllGood with the old version", began)
 	w.mark(t, "rolled back")
 	w.awaitWrites(t, enoughWrites)
-	u.expectMembers(u.connect(), oldImage)
+	u.expectMembers(u.connect(), u.oldImage())
 	u.expectUndisturbed("the rollback", before)
 	u.change("ahoy")
 	s.expectNoFailedRequest(t, "go back to "+u.from.Version, w.stop(t))
@@ -214,13 +113,13 @@ func (s *suite) expectNoFailedRequest(t *testing.T, what string, h *history.Hist
 
 // upgradeDuringRollout upgrades during a step that selects three of four readers, so agents of both
 // versions have the candidate. A long bake keeps the rollout in that step.
-func (s *suite) upgradeDuringRollout(t *testing.T, from releases.Release) {
-	u := s.installRelease(t, from)
+func (s *suite) upgradeDuringRollout(t *testing.T) {
+	u := s.installRelease(t)
 	channel, _, _ := strings.Cut(u.sampleFrom(u.source, "configchannel.yaml", `"1", "10%", "50%"`,
 		`"75%"`, "bake: 5m", "bake: 1h"), "\n  checks:")
 	u.applyAll(channel)
 	u.awaitChannel(v1.ReasonSynced, "2")
-	u.applyAll(u.stagedPods("old", from.Version, 2), u.stagedPods("new", "e2e", 2), u.stagedExport(u.source))
+	u.applyAll(u.stagedPods("old", u.from.Version, 2), u.stagedPods("new", "e2e", 2), u.stagedExport(u.source))
 	u.awaitStarts("welcome", "welcome", "welcome", "welcome")
 	u.awaitPods("exported", `true welcome {"size": 8}`)
 	u.awaitReaders(4)
@@ -230,11 +129,10 @@ func (s *suite) upgradeDuringRollout(t *testing.T, from releases.Release) {
 	u.awaitField("configchannel/live", ".status.conditions", "the bake to end")
 	rollout := u.ctl("get", "configchannel/live", "--output=jsonpath={.status.rollout.id}")
 
-	w := u.upgradeUnderLoad(func() {
-		u.expect(0, u.adminToken, "GET /v1/channels/"+u.namespace+"/live", "", "200",
-			`"id":`+rollout+",", `"state":"running"`, `"step":1`)
-		u.awaitStarts(midway...)
-	})
+	w := u.upgradeUnderLoad()
+	u.expect(0, u.adminToken, "GET /v1/channels/"+u.namespace+"/live", "", "200",
+		`"id":`+rollout+",", `"state":"running"`, `"step":1`)
+	u.awaitStarts(midway...)
 	began := time.Now()
 	u.ctl("patch", "configchannel/live", "--type=merge", `--patch={"spec": {"bake": "10s"}}`)
 	u.awaitChannel(v1.ReasonSynced, "3")
@@ -247,27 +145,28 @@ func (s *suite) upgradeDuringRollout(t *testing.T, from releases.Release) {
 		t.Errorf("the channel's export left its Deployment at generation %s, want one restart", got)
 	}
 	u.expectOneStartPerGreeting()
-	s.expectNoFailedRequest(t, "upgrade from "+from.Version, w.stop(t))
+	s.expectNoFailedRequest(t, "upgrade from "+u.from.Version, w.stop(t))
 }
 
-// installRelease starts a release with its applications, and delivers one change.
-func (s *suite) installRelease(t *testing.T, from releases.Release) *installation {
-	u := s.prepareRelease(t, from)
+// installRelease starts the last release with its applications, and delivers one change.
+func (s *suite) installRelease(t *testing.T) *installation {
+	u := s.prepareRelease(t)
 	u.install()
 	u.change("welcome") // The Deployment now has a restart annotation of the release.
 	return u
 }
 
-// prepareRelease finds a release's chart, and empties the Kubernetes when the test ends.
-func (s *suite) prepareRelease(t *testing.T, from releases.Release) *installation {
+// prepareRelease finds the last release's chart, and empties the Kubernetes when the test ends.
+func (s *suite) prepareRelease(t *testing.T) *installation {
+	from := releases.Last()
 	u := &installation{
 		fixture: &fixture{suite: s, t: t, namespace: testNamespace, keys: []string{newKey()}},
 		from:    from,
 		source:  from.Source(t),
 	}
-	u.chart = fmt.Sprintf("%s/%s/conclave-%[2]s.tgz", os.Getenv(variableReleasedCharts), from.Version)
+	u.chart = fmt.Sprintf("%s/conclave-%s.tgz", os.Getenv(variableRelease), from.Version)
 	if _, err := os.Stat(u.chart); err != nil {
-		tier.Missing(t, "needs %s; test/e2e/kube.sh provides it: %v", variableReleasedCharts, err)
+		tier.Missing(t, "needs %s; test/e2e/kube.sh provides it: %v", variableRelease, err)
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -281,9 +180,8 @@ func (s *suite) prepareRelease(t *testing.T, from releases.Release) *installatio
 	return u
 }
 
-// upgradeUnderLoad follows the upgrade steps of the changelog and docs/operate/upgrade.md, and raises
-// the feature level by one, if there is a higher one. It calls check after the upgrade and after the raise.
-func (u *installation) upgradeUnderLoad(check func()) *writerPod {
+// upgradeUnderLoad follows the upgrade steps of the changelog and docs/operate/upgrade.md.
+func (u *installation) upgradeUnderLoad() *writerPod {
 	t := u.t
 	before := u.applications()
 	t.Log(before)
@@ -297,19 +195,6 @@ func (u *installation) upgradeUnderLoad(check func()) *writerPod {
 	w.mark(t, "upgraded")
 	w.awaitWrites(t, enoughWrites)
 	u.expectUndisturbed("the upgrade", before)
-	check()
-	if u.from.Level == highestLevel {
-		return w
-	}
-
-	level, began := fmt.Sprint(u.from.Level+1), time.Now()
-	u.patch(`{"store": {"featureLevel": ` + level + `}}`)
-	u.awaitField("raftcluster/cfg", ".status.store.featureLevel", level)
-	u.recordMeasurement("  featureLevel set -> level "+level, time.Since(began))
-	w.mark(t, "level "+level)
-	w.awaitWrites(t, enoughWrites)
-	u.expectUndisturbed("level "+level, before)
-	check()
 	return w
 }
 
@@ -326,14 +211,14 @@ func (u *installation) install() {
 		`s3: {endpoint: "https://s3.example.com", bucket: backups, prefix: cfg, secretName: cfg-s3}`, "claimName: backups"),
 		"\n---")
 	u.applyAll(backupPVC, secretManifest("cfg-keys", "keys: "+u.keys[0]), cluster)
-	u.expectMembers(u.connect(), "conclave:"+u.from.Version)
+	u.expectMembers(u.connect(), u.oldImage())
 	u.put("/v1/access/"+writerNamespace, `{"rules": [{"who": ["anonymous"], "may": ["read", "write"], "keys": [""]}]}`)
 	u.put("/v1/access/"+u.namespace,
 		`{"rules": [{"who": ["serviceaccount:`+u.namespace+`/reader"], "may": ["read"], "keys": ["app/"]}]}`)
 	u.commit("hello")
 	u.ctl("wait", "--for=condition=Ready", "--timeout=100s", "configset/app")
 	u.applyAll(u.sampleFrom(u.source, "configexport.yaml"),
-		u.sampleFrom(u.source, "agent.yaml", "conclave:dev", "conclave:"+u.from.Version),
+		u.sampleFrom(u.source, "agent.yaml", "conclave:dev", u.oldImage()),
 		u.edit(runnerPod, "VERSION", u.from.Version))
 	u.awaitDelivery("true greeting: hello")
 }
@@ -351,8 +236,6 @@ func (u *installation) upgradeChart() {
 	u.recordReadyTime("helm upgrade from "+u.from.Version+" -> AllGood with the new version", began)
 	u.expectMembers(u.connect(), u.image)
 	u.awaitReason(v1.ConditionCapacityAtRisk, v1.ReasonCapacitySufficient, "")
-	// The operator of 0.2.0 doesn't write this label, so the new one has seen the export.
-	u.awaitField("deployment/app", ".metadata.labels", v1.LabelDigestPrefix+"app")
 }
 
 // expectMembers checks that all members run an image, at the feature level of the release.
@@ -436,24 +319,4 @@ func (u *installation) expectUndisturbed(step, before string) {
 	if after := u.applications(); after != before {
 		u.t.Errorf("%s changed the applications from\n%s\nto\n%s", step, before, after)
 	}
-}
-
-// rollOut moves the reader to new agents on a channel, and rolls a greeting out to them.
-func (u *installation) rollOut(greeting string) {
-	u.t.Helper()
-	channel, _, _ := strings.Cut(u.configSample("configchannel.yaml", `"10%", "50%", `, "", "bake: 5m", "bake: 5s"),
-		"\n  checks:")
-	u.applyAll(channel)
-	u.awaitChannel(v1.ReasonSynced, fmt.Sprint(len(u.greetings)))
-	u.applyAll(u.configSample("agent.yaml", "- --prefix=app/", "- --prefix=app/\n        - --channel=live",
-		"{prefix: app/}", "{prefix: app/, channel: live}", "  selector:", "  replicas: 2\n  selector:"))
-	stable := "true greeting: " + u.greetings[len(u.greetings)-1]
-	u.ctl("rollout", "status", "deployment/reader")
-	u.awaitPods("reader", stable, stable)
-
-	began, candidate := time.Now(), "true greeting: "+greeting
-	u.commit(greeting)
-	u.awaitChannel(v1.ReasonSynced, fmt.Sprint(len(u.greetings)))
-	u.recordMeasurement("  commit -> rolled out, in two steps of 5 s", time.Since(began))
-	u.awaitDelivery(candidate, candidate)
 }

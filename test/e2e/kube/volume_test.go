@@ -82,9 +82,7 @@ func (s *suite) offerVolumes(t *testing.T, namespace, cluster string, images ...
 // remedy in the status.
 func (s *suite) useUnwritableVolume(t *testing.T) {
 	p := s.newFixture(t, "unwritable")
-	sample, err := os.ReadFile("../../../config/samples/raftcluster.yaml")
-	p.must(err)
-	p.create(p.edit(string(sample), "replicas: 3", "replicas: 1"))
+	p.create(openSample(1, ""))
 	p.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
 	volume := p.ctl("get", "pvc/data-cfg-0", "--output=jsonpath={.spec.volumeName}")
 	onNode := p.ctl("get", "pv/"+volume, "--output=jsonpath={.spec.hostPath.path}")

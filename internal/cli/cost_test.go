@@ -120,6 +120,7 @@ var withoutCostRow = map[string]string{
 	"rollout approve": "it needs a second person, and makes the requests of rollout promote",
 	"readers wait":    "it repeats the request of readers list",
 	"access suggest":  "its work follows the audit log",
+	"explain":         "it limits its search of history, and has a benchmark of its own",
 	"wait":            "it asks only Kubernetes",
 	"protect":         "it asks no store",
 	"readers leave":   "it asks no store",

@@ -8,11 +8,6 @@ import (
 // wrongClockRevisions is the longest run of revisions with wrong times that a search looks past.
 const wrongClockRevisions = 256
 
-// RevisionAtTimeIn is RevisionIn.
-func (v *View) RevisionAtTimeIn(namespace string, t time.Time) (uint64, error) {
-	return v.RevisionIn(namespace, t)
-}
-
 // lastRevisionBy returns the last revision in history that was made at or before t, or 0. Every lookup by time
 // uses it.
 //

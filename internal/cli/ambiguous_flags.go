@@ -45,8 +45,8 @@ func checkRepeatedFlags(cmd *cobra.Command, guard *repeatedflag.Guard) error {
 	return nil
 }
 
-// checkSwallowedFlags refuses a flag that has taken the next flag as its value. That happens to "--value $NEW --dry-run"
-// if the variable is unset.
+// checkSwallowedFlags refuses a flag that has taken the next flag as its value. That happens to
+// "--value $NEW --dry-run" if the variable is unset.
 func checkSwallowedFlags(cmd *cobra.Command, args []string) error {
 	for i := 0; i+1 < len(args) && args[i] != "--"; i++ {
 		flag := flagOf(cmd, args[i])

@@ -181,7 +181,8 @@ func TestLargeImportChecksPermissionsFirst(t *testing.T) {
 	delete(g.env, "CONCLAVE_ADMIN_TOKEN_FILE")
 	g.want("import pay - --token-file app", numberedLines(1200, "a")+`{"key":"y","text":""}`, exitDenied,
 		`refuses "y", and perhaps later keys`)
-	g.want("import pay - --token-file app --prune --in-batches", numberedLines(1200, "a"), exitDenied, "nothing was written")
+	g.want("import pay - --token-file app --prune --in-batches", numberedLines(1200, "a"), exitDenied,
+		"nothing was written")
 	g.want("get pay k/0000 --token-file app", "", exitNotFound, "")
 }
 

@@ -202,8 +202,8 @@ func explainDocument(
 	})
 }
 
-// checkLayers returns the error for a mistyped --prefix or --overlay, or else renderErr. Such a mistake may be the cause
-// of a conflict. d is the render's document, or nil.
+// checkLayers returns the error for a mistyped --prefix or --overlay, or else renderErr. Such a mistake may be the
+// cause of a conflict. d is the render's document, or nil.
 func checkLayers(
 	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions,
 	d *client.Document, renderErr error,

@@ -124,7 +124,8 @@ func refuseChangedNeighbour(
 	if !command.LacksSlash(o.Prefix) || !env.MayProbe(ctx, c, read) {
 		return nil
 	}
-	for d, err := range c.Diff(ctx, namespace, client.DiffOptions{Prefix: o.Prefix, From: o.To, FromRelease: o.ToRelease}) {
+	sinceTarget := client.DiffOptions{Prefix: o.Prefix, From: o.To, FromRelease: o.ToRelease}
+	for d, err := range c.Diff(ctx, namespace, sinceTarget) {
 		if err != nil {
 			return command.UnlessRefused(err)
 		}

@@ -34,7 +34,8 @@ func CheckJoinedPrefix(prefix string, items []exchange.Item) error {
 	if glued < 0 || (!unicode.IsLetter(last) && !unicode.IsDigit(last)) {
 		return nil
 	}
-	return UsageErrorf("prefix %q would make keys such as %q; use --prefix %q", prefix, prefix+items[glued].Key, prefix+"/")
+	return UsageErrorf("prefix %q would make keys such as %q; use --prefix %q",
+		prefix, prefix+items[glued].Key, prefix+"/")
 }
 
 // NeighbourError reports a prefix that also matches a neighbour. It is an ErrUsage.
@@ -171,7 +172,8 @@ func (env *Env) CheckSpelling(ctx context.Context, c *client.Client, namespace, 
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	meant := env.similarFolder(ctx, c, namespace, strings.TrimSuffix(layer, "/"))
-	if meant == "" || !env.MayProbe(ctx, c, access.Need{Right: access.Read, Namespace: namespace, Name: layer, Prefix: true}) {
+	read := access.Need{Right: access.Read, Namespace: namespace, Name: layer, Prefix: true}
+	if meant == "" || !env.MayProbe(ctx, c, read) {
 		return nil
 	}
 	for query := (client.ActivityOptions{Namespace: namespace, Prefix: layer, Limit: 1}); ; {

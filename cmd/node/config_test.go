@@ -16,7 +16,7 @@ var configCases = []struct{ name, text, want string }{
 	{"a list in one line", "peers: [a, 'b']\nname: \"two words\"", "two words 0s 0 false [a,b]"},
 	{"the command line goes first", "name: other\nport: 7\n", " 0s 0 false [] port 1"},
 	{"saved on Windows", "\ufeffName: a\u00a0\r\nOPTIONAL_SETTINGS: b\r\nCOUNT: ' 3'\r\n---\r\n\x1a", "a 0s 3 false []"},
-	{"UTF-16 without a byte order mark", "n\x00a\x00m\x00e\x00:\x00 \x00a\x00", "a 0s 0 false []"},
+	{"UTF-16 without a byte order mark", "n\x00a\x00m\x00e\x00:\x00 \x00a\x00", "save it as UTF-8"},
 	{"Latin-1", "count: 1\nname: \xfc\n", "line 2: byte 0xFC is not UTF-8"},
 	{"a tab", "peers:\n\t- a\n", "line 2: invalid YAML: a tab"},
 	{"two spellings", "name: a\nNAME: b\n", "line 2: name is already set"},

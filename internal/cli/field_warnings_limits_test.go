@@ -206,10 +206,13 @@ func TestCheckTakesNoRespelledSectionForLost(t *testing.T) {
 	}
 }
 
-// A render merges files of one name itself, and keeps both spellings.
+// A render merges files of one name itself. It keeps both spellings, except in .NET's files, where they are one field.
 func TestPutWarnsOfARespelledFieldInFilesOfOneName(t *testing.T) {
-	for _, name := range []string{"appsettings.json", "application.yaml"} {
+	for name, want := range map[string]bool{"appsettings.json": false, "application.yaml": true} {
 		g := newEnvironments(t, fileTree{"base/" + name: `{"Db": {"Url": 1}}`, "prod/" + name: `{"Db": {"Url": 2}}`})
-		g.want("put shop app/base/"+name+" -", `{"Db": {"URL": 1}}`, exitOK, "field /Db/Url has left the base")
+		got := g.want("put shop app/base/"+name+" -", `{"Db": {"URL": 1}}`, exitOK, "").err
+		if strings.Contains(got, "field /Db/Url has left the base") != want {
+			t.Errorf("put of a respelled %s prints %q, want a warning of the field: %t", name, got, want)
+		}
 	}
 }

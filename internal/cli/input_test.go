@@ -18,7 +18,7 @@ import (
 func savedForms(t *testing.T, text string) (files []string) {
 	windows := "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n")
 	wide, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune(windows)))
-	for _, form := range []string{windows, string(wide), string(wide[2:]), strings.ReplaceAll("\n"+text, "\n", " \r  ")} {
+	for _, form := range []string{windows, string(wide), strings.ReplaceAll("\n"+text, "\n", " \r  ")} {
 		files = append(files, scratchFile(t, "file", form))
 	}
 	return files
@@ -58,6 +58,11 @@ func TestParsedFilesGiveTheCleanResultInAnyEncoding(t *testing.T) {
 			t.Errorf("form %d: put changed the bytes", i)
 		}
 	}
+}
+
+func TestParsedFileInUTF16NeedsItsMark(t *testing.T) {
+	schema := scratchFile(t, "file", "{\x00}\x00")
+	wantRun(t, startNode(t), "", "schema set pay k "+schema, exitFailure, "without a byte order mark")
 }
 
 func TestCredentialFilesInAnyEncoding(t *testing.T) {

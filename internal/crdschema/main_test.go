@@ -42,7 +42,9 @@ func TestSchemasAcceptSamples(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for document := range strings.SplitSeq(string(text), "\n---") {
+		// Users put in their own public key. The CRD refuses the placeholder, with which every backup would fail.
+		filled := strings.ReplaceAll(string(text), "[age1...]", "[age1key]")
+		for document := range strings.SplitSeq(filled, "\n---") {
 			manifest := parseManifest(t, document)
 			kind := manifest["kind"]
 			if schemas[kind] == nil {

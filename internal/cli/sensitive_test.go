@@ -23,6 +23,8 @@ func TestAccessSensitiveAddsListsAndRemoves(t *testing.T) {
 	g.want("access sensitive remove pay secrets", "", exitNotFound, `they are ["secrets/"]`)
 	g.want("access sensitive remove pay secrets/", "", 0, "")
 	g.want("list pay -o json", "", 0, "hunter2")
+	g.want("access set pay -", `{"rules": [{"who": ["anonymous"], "may": ["read"], "keys": ["db/"]}]}`, 0, "")
+	g.want("access sensitive add pay db/", "", 0, "everyone can still read")
 }
 
 func TestARunningWatchHidesAPrefixThatBecomesSensitive(t *testing.T) {

@@ -67,11 +67,22 @@ func runSensitiveAdd(ctx context.Context, env *command.Env, opts *sensitiveOptio
 			return nil
 		})
 		if err == nil {
+			warnIfPublic(env, w, opts)
 			// With an empty document, this only checks the namespace's name.
 			warnOfUnknownNames(env, w, opts.namespace, &access.Document{})
 		}
 		return revision, err
 	})
+}
+
+// warnIfPublic warns if a rule for anonymous names the sensitive prefix itself. Only a wider rule stops there.
+func warnIfPublic(env *command.Env, w command.Conn, opts *sensitiveOptions) {
+	need := access.Need{Right: access.Read, Namespace: opts.namespace, Name: opts.prefix, Prefix: true}
+	anyone, err := w.CanI(w.Ctx, need, client.CanIOptions{As: access.Anonymous})
+	if err == nil && anyone.Allowed {
+		env.Warnf("everyone can still read %q, because %s names anonymous; narrow that rule with: %s access edit",
+			opts.prefix, anyone.Rule, env.ProgramName())
+	}
 }
 
 func runSensitiveRemove(ctx context.Context, env *command.Env, opts *sensitiveOptions) error {

@@ -41,7 +41,8 @@ func adviseRule(policy *access.Policy, unmet []access.Need) string {
 	text := fmt.Sprintf("{who: [anonymous], may: [read], keys: [%s]}", strings.Join(keys, ", "))
 	return fmt.Sprintf("To let anybody read this, merge this rule into the spec of the RaftCluster, "+
 		"and keep its other rules: store: {namespaces: [{name: %s, rules: [%s]}]} "+
-		"Without Kubernetes, add the rule with conclave access edit %s.", quoteYAML(namespace), text, namespace)
+		"The spec's rules replace stored ones, so also copy any from conclave access get %[3]s. "+
+		"Without Kubernetes, add the rule with conclave access edit %[3]s.", quoteYAML(namespace), text, namespace)
 }
 
 // quoteYAML returns text as a YAML string, so that 123 or no stays text. It prefers single quotes, because people

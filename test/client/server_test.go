@@ -243,7 +243,7 @@ func TestARealServerShowsItsCluster(t *testing.T) {
 		ClusterID: "c1", Name: "node-0", Version: "1.2.3", Leader: "node-0", Term: 7,
 		Revision: revision, CommitIndex: 9, AppliedIndex: 8,
 		NotReadyReason: "catching up",
-		FeatureLevel:   1,
+		FeatureLevel:   9,
 		Members: []client.Member{
 			{MemberID: "000000000000000a", Name: "node-0", Role: "Voter", SinceContactMillis: new(int64)},
 		},

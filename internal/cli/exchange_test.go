@@ -22,6 +22,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/format/exchange"
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // newTestClient returns a client for a node.
@@ -93,7 +94,12 @@ func TestExportImportRoundTrip(t *testing.T) {
 	types := []string{"", "text/plain; charset=utf-8", "application/json", "text/x-other; a=\"b c\""}
 	for n, value := range awkwardValues() {
 		key := fmt.Sprintf("in/%03d%s", n, []string{"", ".txt", ".json", ".x"}[n%4])
-		if _, err := c.Put(t.Context(), "pay", key, []byte(value), client.PutOptions{Type: types[n/4%4]}); err != nil {
+		mediaType := types[n/4%4]
+		// The store takes bytes that look like UTF-16 without a mark only as a plain value.
+		if document.CheckMark(document.Part{Key: key, MediaType: mediaType, Value: []byte(value)}) != nil {
+			key, mediaType = key+".x", ""
+		}
+		if _, err := c.Put(t.Context(), "pay", key, []byte(value), client.PutOptions{Type: mediaType}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -75,6 +75,10 @@ func TestCredentialFilesInAnyEncoding(t *testing.T) {
 		!strings.Contains(err.Error(), "line 2") {
 		t.Errorf("a token with a space: %v", err)
 	}
+	if _, err := command.ReadToken(scratchFile(t, "token", "a\x00b\x00")); err == nil ||
+		!strings.Contains(err.Error(), "without a byte order mark") {
+		t.Errorf("a token in UTF-16 without a mark: %v", err)
+	}
 	certificate, key := writeClientCertificate(t, t.TempDir())
 	public, _ := os.ReadFile(certificate)
 	private, _ := os.ReadFile(key)

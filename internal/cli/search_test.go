@@ -87,10 +87,13 @@ func TestSearchFindsWhatAChannelStillServes(t *testing.T) {
 	g.want("put pay base/db --value new.internal", "", 0, "")
 	g.want("access set pay - --force", `{"rules": [{"who": ["token:app"], "may": ["read"], "keys": ["base/"]}],
 		"mode": "enforced"}`, 0, "")
-	for _, caller := range []string{"--admin", "--client-token-file app"} {
-		got := g.want("search old.internal "+caller, "", 0, "base/db (channel a, release a-r").out
-		if !strings.Contains(got, "base/db (channel b, ") || strings.Count(got, "1: old.internal") != 2 {
-			t.Errorf("search %s prints %q, want a row for each channel", caller, got)
+	// The app may not read all layers of the channel a, so the node doesn't list that channel for it.
+	for caller, channels := range map[string][]string{"--admin": {"a", "b"}, "--client-token-file app": {"b"}} {
+		got := g.want("search old.internal "+caller, "", 0, "").out
+		for _, channel := range channels {
+			if !strings.Contains(got, "base/db (channel "+channel+", ") || strings.Count(got, "1: old") != len(channels) {
+				t.Errorf("search %s prints %q, want a row for each of the channels %q", caller, got, channels)
+			}
 		}
 	}
 }

@@ -14,7 +14,10 @@ import (
 
 // closedRows test clusters that name no access mode.
 var closedRows = []row{
-	{name: "declare the rules of the samples", tier: tier.Long, needs: anOperator | nodeControl, run: (*suite).declareRules},
+	{
+		name: "declare the rules of the samples", tier: tier.Long,
+		needs: anOperator | nodeControl, run: (*suite).declareRules,
+	},
 	{name: "restore an open store", tier: tier.Long, needs: anOperator | nodeControl, run: (*suite).restoreOpenStore},
 }
 

@@ -206,9 +206,9 @@ func TestCheckTakesNoRespelledSectionForLost(t *testing.T) {
 	}
 }
 
-// A render merges files of one name itself. It keeps both spellings, except in .NET's files, where they are one field.
+// In the files of .NET and Spring Boot, an overlay still overrides a field whose name has another case.
 func TestPutWarnsOfARespelledFieldInFilesOfOneName(t *testing.T) {
-	for name, want := range map[string]bool{"appsettings.json": false, "application.yaml": true} {
+	for name, want := range map[string]bool{"appsettings.json": false, "application.yaml": false, "app.yaml": true} {
 		g := newEnvironments(t, fileTree{"base/" + name: `{"Db": {"Url": 1}}`, "prod/" + name: `{"Db": {"Url": 2}}`})
 		got := g.want("put shop app/base/"+name+" -", `{"Db": {"URL": 1}}`, exitOK, "").err
 		if strings.Contains(got, "field /Db/Url has left the base") != want {

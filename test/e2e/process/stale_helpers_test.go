@@ -94,18 +94,6 @@ func (c *cluster) awaitOwnRead(n *node, key, want string) {
 	})
 }
 
-// awaitStale waits until the member's status says that it is stale.
-func (n *node) awaitStale() {
-	n.t.Helper()
-	await(n.t, "node "+n.name+" is stale", func() error {
-		status, err := n.status()
-		if err == nil && !status.Stale {
-			return fmt.Errorf("got the status %+v", status)
-		}
-		return err
-	})
-}
-
 // awaitUnready waits until the member's readiness probe fails.
 func (n *node) awaitUnready() {
 	n.t.Helper()

@@ -39,7 +39,7 @@ func adviseRule(policy *access.Policy, unmet []access.Need) string {
 		keys = append(keys, quoteYAML(key))
 	}
 	text := fmt.Sprintf("{who: [anonymous], may: [read], keys: [%s]}", strings.Join(keys, ", "))
-	return fmt.Sprintf("To let anybody read this, merge this rule into the spec of the RaftCluster, "+
+	return fmt.Sprintf("To let anybody read this, run kubectl edit raftcluster, add this rule to the spec, "+
 		"and keep its other rules: store: {namespaces: [{name: %s, rules: [%s]}]} "+
 		"The spec's rules replace stored ones, so also copy any from conclave access get %[3]s. "+
 		"Without Kubernetes, add the rule with conclave access edit %[3]s.", quoteYAML(namespace), text, namespace)

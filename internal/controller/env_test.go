@@ -289,6 +289,13 @@ func (e *environment) namespace(t *testing.T) string {
 	if err := e.admin.Create(t.Context(), namespace); err != nil {
 		t.Fatal(err)
 	}
+	if e == &shared {
+		// The shared operator would poll these clusters until the last test ends, an unformed one every second.
+		// Together they would use up the API server, and later tests would time out.
+		t.Cleanup(func() {
+			noError(t, e.admin.DeleteAllOf(context.Background(), &v1.RaftCluster{}, client.InNamespace(namespace.Name)))
+		})
+	}
 	return namespace.Name
 }
 

@@ -299,8 +299,9 @@ func (e *environment) namespace(t *testing.T) string {
 	return namespace.Name
 }
 
-// waitTimeout limits a wait for a condition. It can be long, because only failing tests reach it.
-const waitTimeout = 30 * time.Second
+// waitTimeout limits a wait for a condition. It can be long, because only failing tests reach it. One wait
+// may span a dozen reconciles, and on a busy machine each takes seconds.
+const waitTimeout = 2 * time.Minute
 
 // eventually waits until check returns "", and fails with what it last returned.
 func eventually(t *testing.T, check func() string) {

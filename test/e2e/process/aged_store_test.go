@@ -110,7 +110,27 @@ func (f *agedFleet) deploy(environments ...string) int64 {
 	return refusals.Load()
 }
 
-// fill deploys until releases fill the quota, and writes until history is full. It returns the refused rollouts.
+// nameReleases saves each service's keys once for each environment, and reports whether the quota refused any.
+func (f *agedFleet) nameReleases() bool {
+	var isFull atomic.Bool
+	f.eachService(func(_ int, namespace string) error {
+		for _, environment := range agedEnvironments {
+			line := fmt.Sprintf("PUT /v1/releases/%s/%s-v%d", namespace, environment, f.round)
+			_, refused, err := f.writeUnlessFull(line, `{"prefix":""}`)
+			if err != nil {
+				return err
+			}
+			if refused {
+				isFull.Store(true)
+			}
+		}
+		return nil
+	})
+	return isFull.Load()
+}
+
+// fill fills the quota with releases, and then history with writes. It returns how many rollouts the full store
+// refuses. The releases have names, because a rollout makes room by deleting generated releases.
 func (f *agedFleet) fill() (refusals int64) {
 	f.eachService(func(_ int, namespace string) error {
 		for _, environment := range agedEnvironments {
@@ -120,11 +140,16 @@ func (f *agedFleet) fill() (refusals int64) {
 		}
 		return nil
 	})
-	for refusals == 0 {
+	f.deploy(agedEnvironments...)
+	for !f.nameReleases() {
 		if f.round == 10 {
-			f.t.Fatalf("ten deploys haven't filled the quota: %v", f.usage())
+			f.t.Fatalf("ten rounds of releases haven't filled the quota: %v", f.usage())
 		}
-		refusals = f.deploy(agedEnvironments...)
+		f.deploy()
+	}
+	refusals = f.deploy(agedEnvironments...)
+	if refusals == 0 {
+		f.t.Fatalf("the full store refused no rollout: %v", f.usage())
 	}
 	for f.usage().OldestRevision == 0 {
 		f.deploy()

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -58,6 +59,7 @@ func bytesPerConnection(t testing.TB, state connectionState, count int) int {
 	if err != nil {
 		t.Fatal(err)
 	}
+	goroutines := runtime.NumGoroutine()
 	server := httpserver.New(http.HandlerFunc(handler), nil)
 	connections := httpserver.NewConnections(count)
 	limited := connections.Listen(server, l)
@@ -80,11 +82,23 @@ func bytesPerConnection(t testing.TB, state connectionState, count int) int {
 		(<-waiting).Abort()
 	}
 	_ = server.Close()
-	harness.Until(t, "no connection", func() bool {
+	// A goroutine outlives its connection for a moment, and the next measurement would subtract its memory.
+	harness.Until(t, "no connection, and none of their goroutines", func() bool {
 		open, _ := connections.Open()
-		return open == 0
+		return open == 0 && runtime.NumGoroutine() <= goroutines
 	})
 	return (after - before) / count
+}
+
+// medianBytesPerConnection measures three times, because the heap is the whole process's. The first measurement
+// also counts the descriptors of goroutines, which the runtime keeps, and an earlier test's memory may be freed late.
+func medianBytesPerConnection(t *testing.T, state connectionState) int {
+	sizes := make([]int, 3)
+	for i := range sizes {
+		sizes[i] = bytesPerConnection(t, state, 200)
+	}
+	slices.Sort(sizes)
+	return sizes[1]
 }
 
 func connectInState(t testing.TB, address string, state connectionState) net.Conn {
@@ -109,10 +123,7 @@ func connectInState(t testing.TB, address string, state connectionState) net.Con
 }
 
 func TestDetachFreesTheMemoryOfNetHTTP(t *testing.T) {
-	const count = 200
-	// The runtime keeps the descriptors of ended goroutines, which only the first measurement would count.
-	bytesPerConnection(t, idle, count)
-	served, detached := bytesPerConnection(t, idle, count), bytesPerConnection(t, waitsAfterRead, count)
+	served, detached := medianBytesPerConnection(t, idle), medianBytesPerConnection(t, waitsAfterRead)
 	const buffers = 8 << 10 // net/http has two of 4 KiB for each connection.
 	if detached > served-buffers {
 		t.Errorf("a detached connection needs %d bytes, want %d fewer than the %d in net/http",
@@ -120,7 +131,7 @@ func TestDetachFreesTheMemoryOfNetHTTP(t *testing.T) {
 	}
 	// A buffer or a stack that stayed behind would add at least twice this.
 	const noise = 2 << 10
-	if got := bytesPerConnection(t, waitsAfterPoll, count); got > detached+noise {
+	if got := medianBytesPerConnection(t, waitsAfterPoll); got > detached+noise {
 		t.Errorf("a connection that is detached again needs %d bytes, want about %d", got, detached)
 	}
 }

@@ -9,9 +9,33 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// revert is a change of some fields, with the values that they had before it.
+type revert struct {
+	*change
+	before map[fieldID]string
+	// isFirst is set if the change has created the source's first keys.
+	isFirst bool
+}
+
+// revertsBetween returns the changes in a range of revisions that the keys must lose to get their earlier values.
+// reverts are sorted, newest first. The result omits older changes that cancel out, such as a commit and its revert.
+func revertsBetween(reverts []revert, after, through uint64) (changes []*change) {
+	reverts = slices.DeleteFunc(slices.Clone(reverts), func(r revert) bool {
+		// Without an earlier release, a revert of the first keys would lead to no state that has ever run.
+		return r.Revision <= after || r.Revision > through || (r.isFirst && after == 0)
+	})
+	for _, r := range reverts {
+		changes = append(changes, r.change)
+		if maps.Equal(r.before, reverts[len(reverts)-1].before) {
+			break
+		}
+	}
+	return changes
+}
+
 // describe returns the selected fields of a version with their keys and last changes, and the fields that were
-// removed. changes lists the changes of those fields that can be reverted, newest first.
-func (s *source) describe(v *version, selects func(fieldID) bool, isDeep bool) (_ []*field, changes []*change) {
+// removed. reverts lists the changes of those fields that can be reverted, newest first.
+func (s *source) describe(v *version, selects func(fieldID) bool, isDeep bool) (_ []*field, reverts []revert) {
 	values, _ := s.values(v)
 	steps := min(stepsMax, max(fieldStepsMax/(1+len(values)), 2))
 	if isDeep {
@@ -63,8 +87,8 @@ func (s *source) describe(v *version, selects func(fieldID) bool, isDeep bool) (
 				}
 			}
 		}
-		if len(differing) > 0 && len(older.entries) > 0 && !hasGap {
-			changes = append(changes, blamed)
+		if len(differing) > 0 && !hasGap {
+			reverts = append(reverts, revert{blamed, before, len(older.entries) == 0})
 		}
 		values, blamed = before, nil
 	}
@@ -73,7 +97,7 @@ func (s *source) describe(v *version, selects func(fieldID) bool, isDeep bool) (
 			f.Unknown = fmt.Sprintf("the search ended at revision %d; to search further, name the field", v.revision)
 		}
 	}
-	return slices.Collect(maps.Values(fields)), changes
+	return slices.Collect(maps.Values(fields)), reverts
 }
 
 // differences returns the fields that only one side has, or that have another value there.

@@ -49,7 +49,7 @@ func Command(env *command.Env) *cobra.Command {
   conclave explain reader/web-1`,
 		RunE: command.RunE(env, run, &opts, &opts.target, &opts.field),
 	}
-	cmd.Flags().StringVar(&opts.prefix, "prefix", "", "look for a reader only under this prefix, if you may read no more")
+	cmd.Flags().StringVar(&opts.prefix, "prefix", "", "look for the reader or channel only under this prefix, if you may read no more")
 	command.RevealFlag(env, cmd)
 	return cmd
 }
@@ -68,7 +68,6 @@ func run(ctx context.Context, env *command.Env, opts *options) error {
 	if kind == "reader" {
 		return explainReader(ctx, env, name, opts)
 	}
-	env.WarnIgnored("it applies only to a reader", "prefix")
 	env.Connected = true // Errors from here on are not usage errors.
 	k := newKube(ctx, env)
 	sections, err := k.readSections(kind, name, env.Now())
@@ -88,7 +87,7 @@ func run(ctx context.Context, env *command.Env, opts *options) error {
 		x := sec.use.export
 		if sources[x] == nil {
 			sources[x] = x.source()
-			sources[x].err = connErr
+			sources[x].prefixFlag, sources[x].err = opts.prefix, connErr
 			if x.Spec.Cluster != cluster {
 				sources[x].err = fmt.Errorf("ConfigExport %s reads another RaftCluster; pass --cluster %s",
 					x.Metadata.Name, x.Spec.Cluster.Name)

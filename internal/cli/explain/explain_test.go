@@ -203,6 +203,15 @@ func TestExplainWayBack(t *testing.T) {
 	f.expect("pod/web-1", "the undone release", fmt.Sprint("revert shop ", last), "!conclave rollout")
 }
 
+func TestExplainRevertsNoChangesThatCancelOut(t *testing.T) {
+	f := newService(t)
+	f.write("mistake", "base/app.yaml", "db: {host: localhost, pool: 0}")
+	f.write("its revert", "base/app.yaml", "db: {host: localhost, pool: 2}")
+	last := f.write("crash", "base/app.yaml", "db: {host: localhost, pool: 1}")
+	f.roll(false)
+	f.expect("pod/web-1", fmt.Sprint("revert shop ", last), fmt.Sprint("!revert shop ", last-1), fmt.Sprint("!revert shop ", last-2))
+}
+
 func TestExplainOffersNoUndoThatMissesThePod(t *testing.T) {
 	f := newService(t)
 	f.write("another service", "base/other.yaml", "a: 1")
@@ -279,6 +288,21 @@ func TestExplainNeedsOnlyReadOnTheLayers(t *testing.T) {
 	f.setAccess(`{"mode": "enforced", "rules": [{"who": ["anonymous"], "may": ["read"], "keys": ["base/", "prod/"]}]}`)
 	f.anonymous = true
 	f.expect("pod/web-1", "save connections", "rollout undo", "!unknown")
+}
+
+func TestExplainNeedsOnlyReadOnTheChannelsPrefix(t *testing.T) {
+	f := newFixture(t)
+	f.write("first", "app/web/mode", "fast")
+	_, err := f.admin.SetChannel(t.Context(), "shop", "live", client.ChannelPolicy{Prefix: "app/"}, client.ChannelWriteOptions{})
+	must(t, err)
+	_, err = f.admin.StartRollout(t.Context(), "shop", "live", client.StartOptions{})
+	must(t, err)
+	f.setAccess(`{"mode": "enforced", "rules": [{"who": ["anonymous"], "may": ["read"], "keys": ["app/"]}]}`)
+	f.anonymous = true
+	f.deploy(`"format": "Env", "source": {"channel": "live", "prefix": "app/web/"}`, map[string]string{"MODE": "fast"})
+	f.expect("pod/web-1", "the stable release", "MODE = fast   (set by app/web/mode)")
+	f.deploy(`"format": "Env", "source": {"channel": "live"}`, map[string]string{"WEB_MODE": "fast"})
+	f.expect("pod/web-1 --prefix app/", "the stable release", "WEB_MODE = fast   (set by app/web/mode)")
 }
 
 func TestExplainPrunedHistory(t *testing.T) {

@@ -41,7 +41,7 @@ type section struct {
 	version *version
 	values  map[fieldID]string
 	// changes has the changes of Fields, and pendingChanges those of Pending, newest first.
-	changes, pendingChanges []*change
+	changes, pendingChanges []revert
 }
 
 type field struct {

@@ -30,6 +30,8 @@ type source struct {
 	isSecret bool
 	// status says what the export or the reader last reported.
 	status string
+	// prefixFlag is the value of --prefix.
+	prefixFlag string
 
 	conn      command.Conn
 	sensitive client.Sensitive
@@ -103,15 +105,15 @@ func (s *source) open(conn command.Conn) {
 	}
 	s.conn = command.Conn{Client: conn.Client, Ctx: client.WithSensitive(conn.Ctx, &s.sensitive)}
 	s.histories, s.changes = map[string]*keyHistory{}, map[uint64]*change{}
-	if s.channelName != "" {
-		channel, err := s.conn.Channel(s.conn.Ctx, s.namespace, s.channelName, client.ChannelOptions{})
-		if s.succeeded(err, client.CodeNoChannel) {
-			s.channel = *channel
+	if s.channelName+s.pinnedRelease != "" {
+		var all []client.Release
+		var err error
+		for _, prefix := range s.queryPrefixes() {
+			if all, err = s.readChannel(prefix); !command.Denied(err) {
+				break
+			}
 		}
-	}
-	if s.err == nil && s.channel.Name+s.pinnedRelease != "" {
-		all, err := s.conn.Releases(s.conn.Ctx, s.namespace, client.ReleaseOptions{})
-		s.succeeded(err)
+		s.succeeded(err, client.CodeNoChannel)
 		// Several releases may have the same content, so try first those that have a role.
 		names := []string{s.pinnedRelease, s.channel.Stable, s.rollout().Release, s.channel.Previous}
 		for _, r := range slices.Backward(all) {
@@ -125,6 +127,32 @@ func (s *source) open(conn command.Conn) {
 		})
 	}
 	s.live = s.read(s.layersOr(s.channel.Policy.Prefixes()), client.ReadOptions{})
+}
+
+// queryPrefixes returns the prefixes under which to ask for the channel and the releases, the widest first. A caller
+// who may read only a folder has to name it, unless the channel has layers.
+func (s *source) queryPrefixes() []string {
+	prefixes := []string{s.prefixFlag}
+	if s.prefixFlag == "" && len(s.layers) > 0 {
+		for i, char := range s.layers[0] {
+			if char == '/' {
+				prefixes = append(prefixes, s.layers[0][:i+1])
+			}
+		}
+	}
+	return prefixes
+}
+
+// readChannel reads the source's channel, if it has one, and returns the releases under a prefix.
+func (s *source) readChannel(prefix string) ([]client.Release, error) {
+	if s.channelName != "" {
+		channel, err := s.conn.Channel(s.conn.Ctx, s.namespace, s.channelName, client.ChannelOptions{Prefix: prefix})
+		if err != nil {
+			return nil, err
+		}
+		s.channel = *channel
+	}
+	return s.conn.Releases(s.conn.Ctx, s.namespace, client.ReleaseOptions{Prefix: prefix})
 }
 
 // succeeded reports whether err is nil. It records any error but the expected ones.

@@ -77,8 +77,7 @@ func (sec *section) plan(env *command.Env) (p plan) {
 	s := sec.source
 	r, stable, previous := s.rollout(), s.release(s.channel.Stable), s.release(s.channel.Previous)
 	between := func(after, through uint64) []*change {
-		isOutside := func(c *change) bool { return c.Revision <= after || c.Revision > through }
-		return slices.DeleteFunc(slices.Concat(sec.pendingChanges, sec.changes), isOutside)
+		return append(revertsBetween(sec.pendingChanges, after, through), revertsBetween(sec.changes, after, through)...)
 	}
 	returnTo := func(release client.Release, verb, flags string) []step {
 		if sec.content.isSeed && sec.Release != release.Name {

@@ -53,7 +53,11 @@ func (s *suite) protectChart(t *testing.T) {
 		for _, major := range []int{3, 4} {
 			name := fmt.Sprintf("helm%d-%s", major, name)
 			running.Go(func() {
-				t.Run(name, func(t *testing.T) { scenario(s.newHelmFixture(t, name, store.namespace, major)) })
+				t.Run(name, func(t *testing.T) {
+					h := s.newHelmFixture(t, name, store.namespace, major)
+					h.watchCopies()
+					scenario(h)
+				})
 			})
 		}
 	}
@@ -77,7 +81,6 @@ func (s *suite) newHelmFixture(t *testing.T, name, store string, major int) *hel
 	h := &helmFixture{webFixture: w, major: major, helm: helm, bin: bin, home: t.TempDir()}
 	h.create()
 	h.watchPods()
-	h.watchCopies()
 	if major == 4 {
 		h.must(h.command("", helm, "plugin", "install", "../../../config/helm-plugin/conclave"))
 	}

@@ -17,7 +17,7 @@ import (
 // overridableFlags names the flags of single commands that say how to connect, how long to wait or what to print.
 var overridableFlags = []string{
 	"ops", "token", "token-file", "s3-endpoint", "s3-region", "s3-ca", "provider-ca", "listen",
-	"wait", "retry-for", "grace", "settle", "spread", "probe-interval", "probe-grace",
+	"wait", "retry-for", "grace", "settle", "spread", "probe-interval", "probe-grace", "bake", "silence", "accept-timeout",
 }
 
 // isOverridable reports whether a later value of a flag may replace an earlier one, as when a wrapper script sets a

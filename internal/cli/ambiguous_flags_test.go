@@ -122,6 +122,12 @@ func TestRepeatedFlagOfConnectionOrOutputTakesItsLastValue(t *testing.T) {
 	}
 }
 
+func TestScriptMayOverrideItsOwnBake(t *testing.T) {
+	g := newAPIFixture(t)
+	g.want("channel set pay live --prefix web/ --bake 1s --silence 20s --bake 12s --silence 10s", "", exitOK, "")
+	g.want("channel get pay live", "", exitOK, "12s")
+}
+
 func TestFlagDoesNotTakeTheNextFlagAsItsValue(t *testing.T) {
 	g := newAPIFixture(t)
 	g.want("put pay k --value secret", "", exitOK, "")

@@ -1,9 +1,8 @@
 package node
 
 import (
-	"syscall"
-
 	"github.com/conclave-dev/conclave/internal/sizing"
+	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 
 // limits returns the node's memory limit and the current size of its volume.
@@ -15,12 +14,11 @@ func (o *Options) limits() sizing.Limits {
 // volume returns the size and the free space of the data directory's file
 // system, or zeros if they are unknown.
 func (o *Options) volume() (sizeBytes, freeBytes int64) {
-	var fs syscall.Statfs_t
-	if syscall.Statfs(o.DataDir, &fs) != nil {
+	sizeBytes, freeBytes, err := badgerlog.DiskBytes(o.DataDir)
+	if err != nil {
 		return 0, 0
 	}
-	block := uint64(fs.Bsize)
-	return int64(fs.Blocks * block), int64(fs.Bavail * block)
+	return sizeBytes, freeBytes
 }
 
 // usableVolume is like volume, but counts no byte as free while the volume lacks inodes. The warnings about a full

@@ -2,7 +2,13 @@
 
 package badgerlog
 
-import "math"
+import (
+	"errors"
+	"math"
+)
+
+// DiskBytes fails, because this platform has no way to measure a file system.
+func DiskBytes(string) (size, free int64, err error) { return 0, 0, errors.ErrUnsupported }
 
 // freeBytes reports unlimited space, because it can't measure it on this platform.
 func freeBytes(string) (int64, error) { return math.MaxInt64, nil }

@@ -71,7 +71,7 @@ type S3Location struct {
 	Region string `json:"region,omitempty"`
 
 	// addressing VirtualHost puts the bucket in the host name, as some providers
-	// require. It defaults to Path.
+	// require. The default, Path, puts it in the path, except on AWS, Google Cloud and Alibaba Cloud.
 	// +optional
 	Addressing *S3Addressing `json:"addressing,omitempty"`
 
@@ -98,7 +98,7 @@ type S3Location struct {
 type S3Addressing string
 
 const (
-	// S3Path sends requests to https://HOST/BUCKET/KEY.
+	// S3Path sends requests to https://HOST/BUCKET/KEY, unless HOST is known to take the bucket in its name.
 	S3Path S3Addressing = "Path"
 	// S3VirtualHost sends requests to https://BUCKET.HOST/KEY.
 	S3VirtualHost S3Addressing = "VirtualHost"

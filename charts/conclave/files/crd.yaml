@@ -289,7 +289,7 @@ spec:
                           addressing:
                             description: |-
                               addressing VirtualHost puts the bucket in the host name, as some providers
-                              require. It defaults to Path.
+                              require. The default, Path, puts it in the path, except on AWS, Google Cloud and Alibaba Cloud.
                             enum:
                             - Path
                             - VirtualHost
@@ -372,7 +372,7 @@ spec:
                               addressing:
                                 description: |-
                                   addressing VirtualHost puts the bucket in the host name, as some providers
-                                  require. It defaults to Path.
+                                  require. The default, Path, puts it in the path, except on AWS, Google Cloud and Alibaba Cloud.
                                 enum:
                                 - Path
                                 - VirtualHost

@@ -175,7 +175,11 @@ func (b *bucket) wrapError(verb, name string, err error) error {
 		return notFound(b, name)
 	case code == "NoSuchBucket":
 		remedy = "create the bucket or correct its name"
-	case code == "AccessDenied", code == "InvalidAccessKeyId", code == "SignatureDoesNotMatch", code == "ExpiredToken":
+	case code == "AccessDenied" && verb == "write":
+		remedy = "check the S3 credentials and their permissions; a bucket with a KMS key needs kms:GenerateDataKey and kms:Decrypt, and its policy must not demand the header x-amz-server-side-encryption"
+	case code == "AccessDenied":
+		remedy = "check the S3 credentials and their permissions; a bucket with a KMS key needs kms:Decrypt"
+	case code == "InvalidAccessKeyId", code == "SignatureDoesNotMatch", code == "ExpiredToken":
 		remedy = "check the S3 credentials and their permissions"
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		remedy = "pass the server's CA with --s3-ca"

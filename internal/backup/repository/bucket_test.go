@@ -81,6 +81,19 @@ func breakReadBack(w http.ResponseWriter, r *http.Request, times *atomic.Int64) 
 	return true
 }
 
+func TestRefusedUploadNamesServerSideEncryption(t *testing.T) {
+	tier.Long(t)
+	r, _ := behindProxy(t, S3Options{Endpoint: "http://s3.invalid"}, func(w http.ResponseWriter, r *http.Request) bool {
+		isUpload := r.Method == http.MethodPut
+		if isUpload {
+			http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
+		}
+		return isUpload
+	})
+	_, err := r.Save(t.Context(), stream(ours, 1, 1, 100, 0), nil)
+	wantError(t, err, "x-amz-server-side-encryption")
+}
+
 func TestRegionLookupAndReadBackAreRetried(t *testing.T) {
 	tier.Long(t)
 	var lookups, breaks atomic.Int64

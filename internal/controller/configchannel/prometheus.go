@@ -158,7 +158,7 @@ func parseResponse(status int, body []byte, readers []string) decision.QueryResu
 	switch {
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return decision.QueryResult{
-			Problem: fmt.Sprintf("Prometheus denies access with status %d; check the Secret of the chart value prometheus.secretName", status),
+			Problem: fmt.Sprintf("Prometheus denies access with status %d; check the Secret of the chart value prometheus.secretName, or use a signing proxy for Amazon's service", status),
 		}
 	case reply.ErrorType == "bad_data":
 		return decision.QueryResult{Problem: "Prometheus refuses the query: " + reply.Error}

@@ -9,6 +9,8 @@ GOFMT    = $(shell go env GOROOT)/bin/gofmt
 export CGO_ENABLED := 0
 export GOFLAGS     := -trimpath $(filter-out -trimpath,$(shell go env GOFLAGS))
 
+# Each `command -v` has a redirection, because GNU make 4.2 would otherwise look for a program named "command".
+
 .PHONY: help
 help:
 	@awk -F ':.*## ' '/^[a-z0-9.-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -39,9 +41,9 @@ bin/linux-%: FORCE
 		go build $(LINK) -o $@/ ./cmd/node ./cmd/operator ./cmd/conclave
 image: build bin/imagetool bin/linux-$(ARCH) ## build the container image into bin/conclave.tar; IMAGE=NAME:TAG ARCH=arm64
 	bin/imagetool save '$(VERSION)' '$(TAGGED)' bin/conclave.tar bin/linux-$(ARCH)
-# With DIGEST_FILE, the digest goes to that file.
+# With DIGEST_FILE, the digest goes to that file. PLAIN_HTTP=1 allows a registry without TLS.
 image-push: bin/imagetool $(addprefix bin/linux-,$(ARCHS)) ## push the image, and print its digest; IMAGE=REGISTRY/NAME
-	bin/imagetool push '$(VERSION)' '$(TAGGED)' $(addprefix bin/linux-,$(ARCHS)) $(if $(DIGEST_FILE),>'$(DIGEST_FILE)')
+	bin/imagetool push $(if $(filter 1,$(PLAIN_HTTP)),--plain-http) '$(VERSION)' '$(TAGGED)' $(addprefix bin/linux-,$(ARCHS)) $(if $(DIGEST_FILE),>'$(DIGEST_FILE)')
 deploy: ## push the image, and install or upgrade the operator; IMAGE=REGISTRY/NAME HELM_FLAGS='--values FILE'
 	@IMAGE='$(TAGGED)' VERSION='$(VERSION)' tools/deploy.sh
 
@@ -130,7 +132,7 @@ fresh:
 # or builds it with test/kube. SET holds chart values, as for Helm's --set.
 INSTALL ?= bin/install.yaml
 .PHONY: install.yaml
-install.yaml: $(if $(HELM)$(shell command -v helm),,bin/kube) ## write the operator as plain manifests; IMAGE=NAME:TAG SET=KEY=VALUE,...
+install.yaml: $(if $(HELM)$(shell command -v helm 2>/dev/null),,bin/kube) ## write the operator as plain manifests; IMAGE=NAME:TAG SET=KEY=VALUE,...
 	@image='$(IMAGE)'; case "$${image##*/}" in *@*) false;; *:*);; *) false;; esac || { echo "IMAGE=$$image: want NAME:TAG" >&2; exit 1; }; \
 		helm=$${HELM:-$$(command -v helm)} || { bin/kube build helm && helm=$$(bin/kube env HELM); } || exit 1; \
 		mkdir -p '$(dir $(INSTALL))' && { printf '%s\n' 'apiVersion: v1' 'kind: Namespace' 'metadata:' '  name: conclave-system' \
@@ -149,14 +151,14 @@ dist: build bin/imagetool bin/linux-$(ARCH) ## build a release into dist/; VERSI
 		tools/dist.sh archives chart schemas readers image checksums
 
 # cosign and syft come from conda-forge if micromamba is installed, and otherwise from the PATH.
-SIGNING_TOOLS := $(if $(shell command -v micromamba),bin/signing-tools)
+SIGNING_TOOLS := $(if $(shell command -v micromamba 2>/dev/null),bin/signing-tools)
 bin/signing-tools:
 	micromamba create --yes --quiet --prefix $(CURDIR)/$@ --channel conda-forge cosign=3.0.4 syft=1.44.0
 publish: $(SIGNING_TOOLS) ## build a release, push its image and chart, and sign both; IMAGE=REGISTRY/NAME COSIGN_KEY=FILE
 	@PATH="$(CURDIR)/bin/signing-tools/bin:$$PATH" IMAGE='$(TAGGED)' VERSION='$(VERSION)' ARCHS='$(ARCHS)' tools/publish.sh
 
 # Consul and Traefik come from the PATH, or from conda-forge if micromamba is installed.
-CONSUL_TOOLS := $(if $(shell command -v micromamba),bin/consul-tools)
+CONSUL_TOOLS := $(if $(shell command -v micromamba 2>/dev/null),bin/consul-tools)
 bin/consul-tools:
 	micromamba create --yes --quiet --prefix $(CURDIR)/$@ --channel conda-forge consul=1.7.3 traefik=3.7.1
 

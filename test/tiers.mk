@@ -106,7 +106,7 @@ with-assets = bin/kube build envtest $(if $(HELM),,helm) && assets=$$(bin/kube e
 endif
 
 # race runs the race detector with the flags $(1) on the packages $(2).
-ifneq ($(shell command -v gcc),)
+ifneq ($(shell command -v gcc 2>/dev/null),)
 race = CGO_ENABLED=1 $(GOTEST) -race $(1) -- $(2)
 else
 race = $(call skip,the race detector: needs a C compiler (Debian: gcc libc6-dev))
@@ -123,7 +123,7 @@ endif
 CONSOLE_FILES := $(wildcard test/console/*.test.js)
 CONSOLE_CI     = $(shell grep -l '^// Tier: ci$$' $(CONSOLE_FILES))
 .PHONY: console-lint console-test
-ifneq ($(shell command -v npm),)
+ifneq ($(shell command -v npm 2>/dev/null),)
 CONSOLE_TOOLS := bin/node bin/conclave $(JS_TOOLS)
 console = $(NPM) run test-files -- $(notdir $(1))
 console-lint: $(JS_TOOLS)
@@ -141,7 +141,7 @@ console-test: $(CONSOLE_TOOLS) ## test the console in Chromium against real node
 lint-with = if $(1) --version >/dev/null 2>&1; then set -x; $(3); else $(call skip,$@: needs $(1) (Debian: $(2))); fi
 # make lint covers the Go example. The site's scripts need the same linters as the other examples.
 .PHONY: examples-lint
-examples-lint: $(if $(shell command -v npm),$(JS_TOOLS))
+examples-lint: $(if $(shell command -v npm 2>/dev/null),$(JS_TOOLS))
 	@$(call lint-with,flake8,flake8,flake8 --max-line-length 120 examples tools/site)
 	@$(call lint-with,mypy,mypy,mypy --strict --cache-dir bin/examples/mypy examples/*.py tools/site/*.py)
 	@$(call lint-with,npm,nodejs npm,$(NPM) run lint-examples && $(NPM) run types-examples)
@@ -244,7 +244,7 @@ OLDEST_ROWS       := follow the README|upgrade from the last release|restore fro
 $(OLDEST_PROGRAMS):
 	micromamba create --yes --quiet --prefix $(CURDIR)/$@ --channel conda-forge \
 		$(foreach part,server node client,kubernetes-$(part)=$(OLDEST_KUBERNETES))
-ifneq ($(shell command -v micromamba),)
+ifneq ($(shell command -v micromamba 2>/dev/null),)
 # The cluster's name is unused, so that kube.sh starts its own Kubernetes instead of using that of make kube-up.
 $(call in-both,oldest): build bin/writer $(KUBE) $(OLDEST_PROGRAMS)
 	CONCLAVE_KUBE_NAME=oldest CONCLAVE_KUBE_PROGRAMS=$(CURDIR)/$(OLDEST_PROGRAMS)/bin test/e2e/kube.sh '$(OLDEST_ROWS)'

@@ -71,4 +71,7 @@ echo "Pushed $IMAGE@$digest. Helm now waits for the operator; the nodes must be 
 "$helm" upgrade --install "$release" charts/conclave --namespace "$namespace" --create-namespace \
 	--reset-then-reuse-values --wait --set "image.repository=${IMAGE%:*},image.tag=${IMAGE##*:}@$digest,image.digest=" "$@" ||
 	fail "Helm failed. If it waited in vain, see: kubectl --context $context --namespace $namespace describe pods
-A private registry needs pull secrets; see docs/operate/install.md#from-a-private-registry"
+A private registry needs pull secrets; see docs/operate/install.md#from-a-private-registry
+If there is no pod, the events say what refused it, such as OpenShift's security context constraints:
+  kubectl --context $context --namespace $namespace get events
+Helm keeps no value of a failed upgrade, so pass the same HELM_FLAGS again."

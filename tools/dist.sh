@@ -36,9 +36,10 @@ archives() {
 
 chart() {
 	cp -R charts/conclave "$work/chart"
-	pinned_tag=${DIGEST:+${IMAGE##*:}@$DIGEST}
-	sed -e "s|^  repository: conclave\$|  repository: ${IMAGE%:*}|" -e "s|^  tag: \"\"\$|  tag: \"$pinned_tag\"|" \
-		charts/conclave/values.yaml >"$work/chart/values.yaml"
+	sed "s|^  repository: conclave\$|  repository: ${IMAGE%:*}|" charts/conclave/values.yaml >"$work/chart/values.yaml"
+	# The digest is no value, because `--set image.tag=` would drop it there, or an earlier chart's would be reused.
+	sed "s|^  conclave.dev/image-digest: .*|  conclave.dev/image-digest: \"${DIGEST:-}\"|" \
+		charts/conclave/Chart.yaml >"$work/chart/Chart.yaml"
 	# Helm needs a semantic version. Any other name becomes a pre-release.
 	case ${VERSION#v} in
 	[0-9]*.[0-9]*.[0-9]*) version=${VERSION#v} ;;

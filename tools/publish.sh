@@ -48,7 +48,11 @@ attach_sboms() {
 # signature covers what runs. The chart in dist/ names only the tag, because it also serves the image's archive.
 push_chart() {
 	DIST=$work DIGEST=$digest HELM=$helm tools/dist.sh chart
-	pushed=$("$helm" push "$work/conclave-${VERSION#v}.tgz" "oci://$charts" 2>&1) || fail "$pushed"
+	# The other tools accept plain HTTP on loopback by themselves.
+	case $charts in
+	localhost[:/]* | 127.0.0.1[:/]*) set -- --plain-http ;;
+	esac
+	pushed=$("$helm" push "$@" "$work/conclave-${VERSION#v}.tgz" "oci://$charts" 2>&1) || fail "$pushed"
 	chart_digest=$(echo "$pushed" | sed -n 's/^Digest: //p')
 	[ -n "$chart_digest" ] || fail "helm push printed no digest, so the chart can't be signed: $pushed"
 }
@@ -59,6 +63,8 @@ check_source
 if [ -n "${COSIGN_KEY:-}" ]; then
 	cosign public-key --key "$COSIGN_KEY" >/dev/null || fail "cosign can't read COSIGN_KEY=$COSIGN_KEY. Nothing was pushed."
 fi
+make --silent --no-print-directory bin/imagetool
+bin/imagetool check "$repository" "$charts/conclave" || fail "Nothing was pushed."
 
 # A release must not lack the parts that make dist would skip.
 STRICT=1 make --no-print-directory dist IMAGE="$IMAGE" VERSION="$VERSION"

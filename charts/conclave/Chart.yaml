@@ -11,3 +11,5 @@ annotations:
   artifacthub.io/license: Apache-2.0
   artifacthub.io/operator: "true"
   artifacthub.io/operatorCapabilities: Basic Install
+  # A published chart has the digest of its own image here. It applies while image.tag is empty.
+  conclave.dev/image-digest: ""

@@ -2,8 +2,8 @@
 # spec.image.reference.
 image:
   repository: conclave
-  # The tag defaults to the chart's appVersion. TAG@sha256:... pins it to one image.
-  # A digest overrides the tag.
+  # The tag defaults to the chart's appVersion, which a published chart pins to its
+  # image's digest. TAG@sha256:... pins another tag. A digest overrides the tag.
   tag: ""
   digest: ""
   pullPolicy: IfNotPresent

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"bytes"
+	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -338,6 +339,31 @@ func TestChartGivesATokenToTheOperatorsPodsAlone(t *testing.T) {
 	} {
 		if test.mounts == nil || *test.mounts != test.want {
 			t.Errorf("%s mounts a token: %v, want %v", who, test.mounts, test.want)
+		}
+	}
+}
+
+func TestPublishedChartPinsItsOwnImage(t *testing.T) {
+	tier.CI(t)
+	const digest = "sha256:0123456789012345678901234567890123456789012345678901234567890123"
+	mustHelm(t, "version") // It reports a missing Helm.
+	dist := t.TempDir()
+	pack := exec.Command(chartDir+"/../../tools/dist.sh", "chart")
+	pack.Env = append(os.Environ(), "DIST="+dist, "VERSION=v1.2.3", "IMAGE=r.test/c:v1.2.3", "DIGEST="+digest,
+		"HELM="+cmp.Or(os.Getenv(helmVariable), "helm"))
+	if output, err := pack.CombinedOutput(); err != nil {
+		t.Fatalf("dist.sh chart: %v: %s", err, output)
+	}
+	for values, want := range map[string]string{
+		"replicaCount=1":            "r.test/c:v1.2.3@" + digest,
+		"image.tag=":                "r.test/c:v1.2.3@" + digest,
+		"image.repository=m.test/c": "m.test/c:v1.2.3@" + digest,
+		"image.tag=v2":              "r.test/c:v2",
+	} {
+		rendered := mustHelm(t, "template", "rel", dist+"/conclave-1.2.3.tgz", "--set", values)
+		got := documents[appsv1.Deployment](t, rendered, "Deployment")[0].Spec.Template.Spec.Containers[0].Image
+		if got != want {
+			t.Errorf("with %s, the image is %s, want %s", values, got, want)
 		}
 	}
 }

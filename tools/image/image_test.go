@@ -2,10 +2,13 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"debug/elf"
 	"encoding/binary"
 	"io"
 	"log"
+	"net"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -17,6 +20,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/registry"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 )
 
 // executable returns the headers of a Linux program with one segment.
@@ -83,6 +87,69 @@ func TestPushPrintsTheDigestOfBothArchitectures(t *testing.T) {
 	}
 	if want := []string{"linux/amd64", "linux/arm64"}; !slices.Equal(got, want) {
 		t.Errorf("the index has the platforms %q, want %q", got, want)
+	}
+}
+
+func TestRebuildLeavesATagOnTheEarlierImage(t *testing.T) {
+	reference := startRegistry(t)
+	first := mustPush(t, reference, programsFor(t, elf.EM_X86_64))
+	second := mustPush(t, reference, programsFor(t, elf.EM_AARCH64))
+	tag, err := name.NewTag(reference)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for label, want := range map[string]string{"dev": second, "digest-" + first[len("sha256:"):][:12]: first} {
+		if got, err := remote.Head(tag.Tag(label)); err != nil || got.Digest.String() != want {
+			t.Errorf("the tag %s has %v, %v; want %s", label, got, err, want)
+		}
+	}
+}
+
+func TestPushNeedsConsentToPlainHTTP(t *testing.T) {
+	address, _, _ := strings.Cut(startRegistry(t), "/")
+	// The library takes a loopback address for plain HTTP, so the test gives the registry a host name.
+	original := remote.DefaultTransport
+	t.Cleanup(func() { remote.DefaultTransport = original })
+	remote.DefaultTransport = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	}}
+	args := []string{"v1.2.3", "k3d-registry:5000/conclave:dev", programsFor(t, elf.EM_X86_64)}
+	err := run(append([]string{"push"}, args...), io.Discard)
+	if err == nil || !strings.Contains(err.Error(), "PLAIN_HTTP=1") {
+		t.Errorf("push = %v, want an error that names PLAIN_HTTP=1", err)
+	}
+	if err := run(append([]string{"push", "--plain-http"}, args...), io.Discard); err != nil {
+		t.Errorf("push --plain-http = %v, want nil", err)
+	}
+}
+
+func TestCheckFindsAMissingRepository(t *testing.T) {
+	existing, _ := strings.CutSuffix(startRegistry(t), ":dev")
+	// Amazon ECR answers like this.
+	strict := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v2/" {
+			http.Error(w, `{"errors": [{"code": "NAME_UNKNOWN"}]}`, http.StatusNotFound)
+		}
+	}))
+	defer strict.Close()
+	if err := run([]string{"check", existing}, io.Discard); err != nil {
+		t.Errorf("check %s = %v, want nil", existing, err)
+	}
+	missing := strict.Listener.Addr().String() + "/charts/conclave"
+	err := run([]string{"check", existing, missing}, io.Discard)
+	if err == nil || !strings.Contains(err.Error(), missing) || !strings.Contains(err.Error(), "create the repository") {
+		t.Errorf("check %s = %v, want an error with the repository and the remedy", missing, err)
+	}
+}
+
+func TestLoginHintNamesDockerHubAsDockerDoes(t *testing.T) {
+	tag, err := name.NewTag("docker.io/ann/conclave")
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = pushError(tag, &transport.Error{StatusCode: http.StatusUnauthorized})
+	if want := "docker login docker.io\n"; !strings.Contains(err.Error(), want) {
+		t.Errorf("pushError() = %v, want %q", err, want)
 	}
 }
 

@@ -63,7 +63,8 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{- if or (kindIs "float64" $tag) (kindIs "int64" $tag) -}}
 {{- $tag = $tag | int64 | toString -}}
 {{- end -}}
-{{- printf "%s:%s" .Values.image.repository (default .Chart.AppVersion $tag) -}}
+{{- $own := list .Chart.AppVersion (index .Chart.Annotations "conclave.dev/image-digest") | compact | join "@" -}}
+{{- printf "%s:%s" .Values.image.repository (default $own $tag) -}}
 {{- end -}}
 {{- end -}}
 

@@ -56,7 +56,12 @@ func (s *suite) deployFromPrivateRegistry(t *testing.T) {
 	// On a first installation, a values file overrides the default of make deploy.
 	values := filepath.Join(t.TempDir(), "values.yaml")
 	u.must(os.WriteFile(values, []byte("{rbac: {restartWorkloads: false}, image: {pullSecrets: [registry]}}"), 0o600))
-	u.mustRun(checkout, deploy+" HELM_FLAGS='--values "+values+"'")
+	// The nodes may know the registry under another name.
+	u.mustRun(checkout, "make image-push IMAGE="+openRegistry+"/conclave")
+	u.mustRun(checkout, deploy+" HELM_FLAGS='--values "+values+" --set image.repository="+openRegistry+"/conclave'")
+	if got := u.operatorField(".containers[0].image"); !strings.HasPrefix(got, openRegistry+"/conclave:") {
+		t.Errorf("make deploy with image.repository installs %s, want an image of %s", got, openRegistry)
+	}
 	if got := u.operatorField(".containers[0].args"); strings.Contains(got, "--restart-workloads") {
 		t.Errorf("make deploy has overridden rbac.restartWorkloads of the values file: %s", got)
 	}

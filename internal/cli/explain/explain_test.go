@@ -212,6 +212,29 @@ func TestExplainRevertsNoChangesThatCancelOut(t *testing.T) {
 	f.expect("pod/web-1", fmt.Sprint("revert shop ", last), fmt.Sprint("!revert shop ", last-1), fmt.Sprint("!revert shop ", last-2))
 }
 
+func TestExplainAsksBeforeRevertingOtherKeys(t *testing.T) {
+	f := newService(t)
+	f.expect("pod/web-1", "revert shop 5 --yes")
+	both := f.write("two services", "base/app.yaml", "db: {host: localhost, pool: 1}", "other/password", "new")
+	f.roll(false)
+	f.expect("pod/web-1", "other keys too", fmt.Sprintf("revert shop %d\n", both), "!--yes")
+}
+
+func TestExplainRevertsNothingForPinnedReader(t *testing.T) {
+	f := newFixture(t)
+	f.write("first", "app/mode", "a")
+	f.write("second", "app/mode", "b")
+	_, err := f.admin.MakeRelease(t.Context(), "shop", "v1", client.MakeReleaseOptions{Prefix: "app/"})
+	must(t, err)
+	f.write("third", "app/mode", "c")
+	o := client.RenderOptions{ReadOptions: client.ReadOptions{Release: "v1"}, Prefix: "app/", Format: "env", Reader: "web-1"}
+	d, err := f.admin.Render(t.Context(), "shop", o)
+	must(t, err)
+	_, err = f.admin.Report(t.Context(), "shop", o, client.Verdict{ETag: d.ETag, State: client.ReaderAccepted})
+	must(t, err)
+	f.expect("reader/web-1", "runs release v1", "--separator", "may be pinned", "MODE = b", "name an earlier one", "!revert")
+}
+
 func TestExplainOffersNoUndoThatMissesThePod(t *testing.T) {
 	f := newService(t)
 	f.write("another service", "base/other.yaml", "a: 1")

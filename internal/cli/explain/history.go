@@ -29,6 +29,18 @@ type change struct {
 
 	// origins are the changes in the source, if this change has only imported them.
 	origins []*change
+	// keys are those that the revision has changed in its source. It may have changed others too.
+	keys   []string
+	source *source
+}
+
+// changesOnly reports whether the store confirms that a revision has changed no more than some keys.
+func (c *change) changesOnly(keys map[string]bool) bool {
+	conn := c.source.conn
+	for r, err := range conn.Revisions(conn.Ctx, c.Namespace, client.RevisionsOptions{Before: c.Revision + 1}) {
+		return err == nil && r.Revision == c.Revision && r.Changed <= len(keys)
+	}
+	return false
 }
 
 // keyHistory holds the newest versions of a key, newest first. isWhole is set if the store has no others.
@@ -128,6 +140,7 @@ func (s *source) stepBack(v *version) (older *version, last *change, pruned []st
 	revision := slices.Max(slices.Collect(maps.Keys(changed)))
 	keys := changed[revision]
 	last = s.changeAt(keys[0], revision, v.entries[keys[0]].Author)
+	last.keys, last.source = keys, s
 	if len(keys) > bulkKeys && revision > 1 {
 		if older = s.read(v.layers, client.ReadOptions{Revision: revision - 1}); older != nil {
 			return older, last, nil

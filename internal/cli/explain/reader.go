@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/cli/kubectl"
 	"github.com/conclave-dev/conclave/internal/exportmeta"
+	"github.com/conclave-dev/conclave/internal/releasename"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -37,7 +39,7 @@ func explainReader(ctx context.Context, env *command.Env, name string, opts *opt
 			return err
 		}
 		for _, r := range readers {
-			sec, s := readerSection(conn, usage.Namespace, &r)
+			sec, s := readerSection(conn, usage.Namespace, opts.prefix, &r)
 			sec.explain(s, opts.field)
 			sections, failure = append(sections, sec), cmp.Or(failure, s.err)
 		}
@@ -73,9 +75,9 @@ func findReader(conn command.Conn, namespace, name, prefix string) (found []clie
 }
 
 // readerSection returns the section for a reader's report, with the version that the reader has accepted.
-func readerSection(conn command.Conn, namespace string, r *client.Reader) (*section, *source) {
+func readerSection(conn command.Conn, namespace, prefix string, r *client.Reader) (*section, *source) {
 	sec := &section{Reader: r.Name, use: new(use)}
-	s := &source{namespace: namespace, channelName: r.Channel, layers: r.Layers, keys: r.Keys}
+	s := &source{namespace: namespace, channelName: r.Channel, layers: r.Layers, keys: r.Keys, prefixFlag: prefix}
 	s.render.Format, s.fileName = document.Format(r.Format), fileNames[document.Format(r.Format)]
 	if len(r.Keys) > 0 {
 		s.fileName = r.Keys[0]
@@ -87,6 +89,9 @@ func readerSection(conn command.Conn, namespace string, r *client.Reader) (*sect
 		sec.content = unknown("the operator reports under this name for other pods; explain their workload instead")
 	case r.State == client.ReaderRejected:
 		sec.content = unknown("it has rejected revision %d (%s), and doesn't report what it runs instead; read its log", r.Revision, r.Reason)
+	case r.State == client.ReaderApplying:
+		sec.content = unknown("it is applying a change, and last reported %v ago; ask again. "+
+			"Under an agent without --on-change, a program keeps the variables with which it started", age)
 	case r.State != client.ReaderAccepted || r.Revision == 0:
 		sec.content = unknown("it is %s, and last reported %v ago; ask again, or read its log", r.State, age)
 	case len(r.Layers) == 0:
@@ -99,6 +104,12 @@ func readerSection(conn command.Conn, namespace string, r *client.Reader) (*sect
 
 	// The reported revision is that of the reader's release, or a later one at which the keys had the same values.
 	s.open(conn)
+	if r.Channel == "" {
+		s.findPin(r)
+	}
+	if s.render.Format == document.Env {
+		sec.addNote("The reader doesn't report options such as --separator and --names, so it may spell the names differently.")
+	}
 	if at := slices.IndexFunc(s.releases, func(one client.Release) bool { return one.Revision == r.Revision }); at >= 0 {
 		sec.version = s.readRelease(s.releases[at])
 	} else if v := s.read(r.Layers, client.ReadOptions{Revision: r.Revision}); v != nil {
@@ -112,6 +123,23 @@ func readerSection(conn command.Conn, namespace string, r *client.Reader) (*sect
 			"pass them to conclave render --revision %[1]d", r.Revision)
 	}
 	return sec, s
+}
+
+// findPin looks for the release that keeps a reader without a channel from the newest keys. No report names it.
+func (s *source) findPin(r *client.Reader) {
+	isNewer := func(e client.Entry) bool { return e.Revision > r.Revision }
+	if s.live == nil || !slices.ContainsFunc(slices.Collect(maps.Values(s.live.entries)), isNewer) {
+		return
+	}
+	for _, prefix := range s.queryPrefixes() {
+		releases, _ := s.readChannel(prefix) // Without the permission, the reader counts as late.
+		for _, release := range releases {
+			if release.Revision == r.Revision && releasename.ChannelOf(release.Name, release.Revision) == "" {
+				s.pinnedRelease, s.releases = release.Name, []client.Release{release}
+				return
+			}
+		}
+	}
 }
 
 // needsProfile reports whether a version has a file whose values depend on a Spring profile.

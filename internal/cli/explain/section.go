@@ -228,6 +228,8 @@ func (sec *section) heldBy(revision uint64) string {
 	r := s.rollout()
 	isInRollout := revision <= cmp.Or(r.ReleaseRevision, r.ID) && revision > s.release(s.channel.Stable).Revision
 	switch {
+	case s.pinnedRelease != "" && sec.Reader != "":
+		return fmt.Sprintf("the reader has the revision of release %s, so it may be pinned to that. %s", s.pinnedRelease, s.status)
 	case s.pinnedRelease != "":
 		return "the export is pinned to release " + s.pinnedRelease
 	case s.channel.Held != "":

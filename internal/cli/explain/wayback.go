@@ -121,8 +121,12 @@ func (sec *section) plan(env *command.Env) (p plan) {
 	if p.scope == "" { // No release helps, so only the newest change is reverted.
 		p.scope, p.changes = fmt.Sprint("revision ", p.revision), p.changes[:min(1, len(p.changes))]
 	}
-	if s.pinnedRelease != "" {
-		p.quick = []step{{Text: fmt.Sprintf("Name an earlier release in spec.source.release of ConfigExport %s.", sec.Export)}}
+	if s.pinnedRelease != "" { // No change of the keys would reach it.
+		text := fmt.Sprintf("Name an earlier release in spec.source.release of ConfigExport %s.", sec.Export)
+		if sec.Reader != "" {
+			text = "If the reader names its release, name an earlier one, and restart it."
+		}
+		return plan{scope: "pinned", revision: p.revision, quick: []step{{Text: text}}}
 	}
 	p.changes = append(p.changes, sec.changesInTheWay(p.changes)...)
 	return p
@@ -162,11 +166,7 @@ func repairKeys(env *command.Env, k *kube, changes []*change) (steps []step) {
 		commit := commitReason.FindStringSubmatch(c.Reason)
 		switch {
 		case !isDeclared:
-			steps = append(steps, step{
-				fmt.Sprintf("Revert revision %d, so that the keys have the old values too:", c.Revision),
-				fmt.Sprintf("%s revert %s %d --yes%s", env.ProgramName(), command.ShellWord(c.Namespace), c.Revision,
-					command.ConnectionFlags(env)),
-			})
+			steps = append(steps, revertRevision(env, c, changes))
 		case strings.HasPrefix(c.Reason, importedRelease):
 			steps = append(steps, step{Text: fmt.Sprintf("ConfigSet %s %s. Revert the change in that source, or override it.", owner, c.Reason)})
 		case commit != nil:
@@ -180,6 +180,28 @@ func repairKeys(env *command.Env, k *kube, changes []*change) (steps []step) {
 		}
 	}
 	return steps
+}
+
+// revertRevision returns the step that reverts c in the store. all may have the same revision from other sources. The
+// command asks first if the revision has keys that the output doesn't show, such as another service's new password.
+func revertRevision(env *command.Env, c *change, all []*change) step {
+	shown := map[string]bool{}
+	for _, other := range all {
+		for _, key := range other.keys {
+			if other.Revision == c.Revision {
+				shown[key] = true
+			}
+		}
+	}
+	text, flags := "Revert revision %d, so that the keys have the old values too:", " --yes"
+	if !c.changesOnly(shown) {
+		text, flags = "Revert revision %d. It may have changed other keys too, so read the diff before you confirm:", ""
+	}
+	return step{
+		fmt.Sprintf(text, c.Revision),
+		fmt.Sprintf("%s revert %s %d%s%s", env.ProgramName(), command.ShellWord(c.Namespace), c.Revision, flags,
+			command.ConnectionFlags(env)),
+	}
 }
 
 // repairConfigSet returns the step that reverts a change by the ConfigSet NAMESPACE/NAME. k may be nil.

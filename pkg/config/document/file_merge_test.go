@@ -60,6 +60,9 @@ func TestRenderFileOverridesOtherSpellings(t *testing.T) {
 		{"a.yaml", "h[0]: a\nh[1]: b", "h: []", "h: []\n", false},
 		{"appsettings.json", `{"Db":{"Pool":8}}`, `{"db:pool":32}`,
 			"{\n  \"Db\": {\n    \"Pool\": 32\n  }\n}\n", false},
+		// Spring Boot takes a key in brackets literally.
+		{"application.properties", "m[/user-s]=1", "m[/users]=9", "m[/user-s]=1\nm[/users]=9\n", true},
+		{"application.properties", "a-b[/x]=1", "aB[/x]=9", "a-b[/x]=9\naB[/x]=9\n", false},
 		// To other readers, these are two fields.
 		{"a.yaml", "http_proxy: a", "HTTP_PROXY: b", "http_proxy: a\nHTTP_PROXY: b\n", true},
 		{"values.yaml", "a.b: 1", "a: {b: 2}", "a.b: 1\na:\n  b: 2\n", true},

@@ -16,6 +16,9 @@ import (
 // listItem matches the rest of a name from its first index. Larger numbers are usually names, as in codes[404].
 var listItem = regexp.MustCompile(`\[[0-9]{0,2}\].*`)
 
+// mapKey captures a name in brackets that is no index.
+var mapKey = regexp.MustCompile(`\[([^\]]*[^\]0-9][^\]]*)\]`)
+
 // reconcileSpellings handles a setting that the sources spell in different ways, such as maxPool in the base and
 // max-pool in an override. The merge sees two fields and keeps both, so the override might have no effect. If the
 // file's reader takes both for one setting, the earlier spelling gets the latest value. Otherwise they get a warning.
@@ -71,11 +74,18 @@ func (f *fileMerge) looksLikeSpring(root *tree.Node) bool {
 func (f *fileMerge) isSameSetting(a, b string) bool {
 	switch {
 	case f.bindsLoosely:
-		return true
+		return hasMapKeysOf(a, b) && hasMapKeysOf(b, a)
 	case f.framework == dotnet:
 		return dotnetName(a) != "" && dotnetName(a) == dotnetName(b)
 	}
 	return f.framework != helm && a == b // To Helm, a.b is a name like any other.
+}
+
+// hasMapKeysOf reports whether name has each bracketed key of other. Spring Boot takes such a key literally, so
+// limits[/user-s] and limits[/users] are two entries.
+func hasMapKeysOf(name, other string) bool {
+	isMissing := func(match []string) bool { return !strings.Contains(name, match[1]) }
+	return !slices.ContainsFunc(mapKey.FindAllStringSubmatch(other, -1), isMissing)
 }
 
 // dotnetName returns the name under which .NET looks a flat name up. It returns "" for an item of a list, which can't

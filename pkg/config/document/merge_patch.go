@@ -94,7 +94,7 @@ func checkPatchNames(target, patch any) error {
 			return fmt.Errorf("%s is inside a list, which a patch replaces whole; send the list with all its items", quoteKey(name))
 		}
 		if parent, _, _ := strings.Cut(name, "."); isObject(object[parent]) {
-			return fmt.Errorf(`%s has a dot, but the value nests its fields; nest it too, as in {"db":{"pool":16}}`, quoteKey(name))
+			return fmt.Errorf(`%s has a dot, but the value nests its fields; nest it too, as in {"db":{"pool":16}}, or put the whole value if the dot belongs to the name`, quoteKey(name))
 		}
 	}
 	return nil

@@ -35,7 +35,7 @@ const (
 	FallbackKey = "fallback"
 )
 
-// ConfigExport copies a prefix to a ConfigMap or Secret of the same name. By default, deleting it deletes that copy.
+// ConfigExport copies a prefix to a ConfigMap or Secret of the same name. By default, that copy outlives it.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:resource:path=configexports,singular=configexport,categories=conclave
@@ -167,14 +167,14 @@ type ConfigExportSpec struct {
 
 // ExportRetention controls whether a ConfigMap or Secret outlives its ConfigExport.
 type ExportRetention struct {
-	// whenDeleted Retain gives the copy the label conclave.dev/adopt in place of an owner
-	// reference. The default is Delete. A copy that was once retained or adopted outlives the ConfigExport.
+	// whenDeleted Retain, the default, gives the copy the label conclave.dev/adopt in place of an owner reference.
+	// Delete deletes the copy with the ConfigExport, unless it was once retained or adopted.
 	// +optional
 	WhenDeleted RetentionPolicy `json:"whenDeleted,omitempty"`
 
 	// ownedByWorkloads makes the workloads in spec.restart the copy's owners. The copy then outlives the
 	// ConfigExport, and Kubernetes deletes it once the ConfigExport and all of those workloads are gone.
-	// Until a workload exists, whenDeleted applies.
+	// Until a workload exists, the copy is deleted with the ConfigExport, unless whenDeleted is Retain.
 	// +optional
 	OwnedByWorkloads bool `json:"ownedByWorkloads,omitempty"`
 }

@@ -26,7 +26,6 @@ spec:
   source: {prefix: app/, channel: live}
   format: Env
   fallback: true
-  retention: {whenDeleted: Retain} # The ConfigMap outlives the export.
 ---
 apiVersion: apps/v1
 kind: Deployment

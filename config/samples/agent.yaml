@@ -27,7 +27,6 @@ spec:
   source: {prefix: app/}
   format: YAML
   fallback: true
-  retention: {whenDeleted: Retain} # The ConfigMap outlives the export.
 ---
 apiVersion: apps/v1
 kind: Deployment

@@ -10,7 +10,6 @@ spec:
   cluster: {name: cfg}
   source: {prefix: app/}
   format: Env
-  retention: {whenDeleted: Retain} # The ConfigMap outlives the export.
   # This needs the chart value rbac.restartWorkloads=true, which the README's
   # install command sets. Without it, remove these two lines.
   restart:

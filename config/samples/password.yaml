@@ -27,7 +27,6 @@ spec:
   source: {prefix: db/}
   target: Secret
   format: Env
-  retention: {whenDeleted: Retain} # The Secret outlives the export.
   # This needs the chart value rbac.restartWorkloads=true.
   restart:
   - {kind: Deployment, name: db-user}

@@ -26,7 +26,6 @@ metadata: {name: web} # also the ConfigMap's name
 spec:
   cluster: {name: cfg}
   source: {channel: web, keys: [application.yaml]}
-  retention: {whenDeleted: Retain} # The ConfigMap outlives the export.
   # These two need the chart value rbac.restartWorkloads=true.
   restart: [{kind: Deployment, name: web}]
   rollout: {trialPods: 1}

@@ -1,6 +1,7 @@
 package configexport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,6 +103,7 @@ func (r *reconciler) writeObjects(ctx context.Context, g *group, next []decision
 		if err != nil {
 			next[i].delivery = blockedDelivery(o, configsync.Reasonf(o.target().refusedReason, "%v", err))
 		}
+		r.releaseEntries(ctx, o, cmp.Or(next[i].delivery.object, o.object))
 	}
 	for i, o := range g.exports {
 		if err := r.clearPrevious(ctx, o, &next[i].delivery); err != nil {

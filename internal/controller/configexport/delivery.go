@@ -46,7 +46,9 @@ func decideDelivery(o *observed, chosen contentChoice) delivery {
 	status := &d.status
 	content := chosen.content
 	digest := o.digest(content.files)
-	if !o.isCurrent(content.files, digest) {
+	// The first write marks an offered object as the export's, which must wait for content with all its entries.
+	awaitsTakeover := chosen.isOldContent && o.isTakingOver() && o.contentProblem(o.stable).Reason != ""
+	if !o.isCurrent(content.files, digest) && !awaitsTakeover {
 		d.object = o.desiredObject(content.files, digest)
 	}
 
@@ -126,9 +128,7 @@ func (o *observed) deliveredCondition(r readResult) configsync.ConditionReason {
 		configsync.Reasonf(v1.ReasonSynced, "%s %s keeps its old content.", o.target().kind, o.objectName()))
 }
 
-// blockedDelivery returns a delivery that changes no content, and reports condition as the cause. Under the retention
-// policy Retain, it still removes the export's owner reference, so that users can delete an export and keep its
-// object even without a working store.
+// blockedDelivery returns a delivery that changes no content, and reports condition as the cause.
 func blockedDelivery(o *observed, condition configsync.ConditionReason) delivery {
 	status := *o.export.Status.DeepCopy()
 	switch {
@@ -151,11 +151,7 @@ func blockedDelivery(o *observed, condition configsync.ConditionReason) delivery
 	if o.ownsSecret() {
 		status.SecretName = o.export.Name
 	}
-	d := delivery{status: status, ready: condition}
-	if o.mustDisown(o.object) {
-		d.object = o.withoutExportOwner(o.object)
-	}
-	return d
+	return delivery{status: status, ready: condition}
 }
 
 // managesObject reports whether the export owns its object, or may write it and has delivered before.
@@ -210,5 +206,6 @@ func (o *observed) contentProblem(r readResult) configsync.ConditionReason {
 	if r.failure.Reason != "" {
 		return r.failure
 	}
-	return cmp.Or(o.missingSourceProblem(r), r.content.files.check(o.target().kind))
+	return cmp.Or(o.missingSourceProblem(r), r.content.files.check(o.target().kind),
+		o.droppedEntriesProblem(r.content.files))
 }

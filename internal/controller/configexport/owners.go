@@ -61,7 +61,7 @@ func (o *observed) annotateOwner(object client.Object) {
 // retention.ownedByWorkloads, those are the workloads and the export, so it stays until all are deleted.
 func (o *observed) withOwners(object client.Object) client.Object {
 	workloads := o.existingWorkloads()
-	if o.export.Spec.Retention.OwnedByWorkloads && len(workloads) > 0 {
+	if o.isOwnedByWorkloads() && len(workloads) > 0 {
 		object = o.withoutExportOwner(object)
 		// A workload that has left spec.restart stays an owner, because its pods may still use the object.
 		for _, name := range workloads {
@@ -76,6 +76,8 @@ func (o *observed) withOwners(object client.Object) client.Object {
 	object = cloneObject(object)
 	hasAdoptLabel := object.GetLabels()[v1.LabelAdopt] == o.export.Name
 	switch {
+	case o.mustDisown(object):
+		return o.withoutExportOwner(object)
 	case o.owns(object):
 		o.annotateOwner(object)
 	case hasAdoptLabel:
@@ -118,7 +120,8 @@ func (r *reconciler) updateOwners(ctx context.Context, g *group, next []decision
 			current = written
 		}
 		mayBeForeign := o.export.Status.Digest == "" && !o.isAdmitted()
-		if o.isPaused() || mayBeForeign || !o.hasWritten(current) {
+		// Users must be able to delete an export and keep its object, even during a pause or without a working store.
+		if !o.mustDisown(current) && (o.isPaused() || mayBeForeign || !o.hasWritten(current)) {
 			continue
 		}
 		if err := r.patchOwners(ctx, o, current, o.withOwners(current)); err != nil {

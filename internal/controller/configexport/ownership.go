@@ -1,6 +1,7 @@
 package configexport
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -66,13 +67,43 @@ func (o *observed) takenProblem() configsync.ConditionReason {
 		condition.Message, o.export.Namespace, strings.ToLower(string(kind)), name, v1.LabelAdopt, o.export.Name)
 }
 
-// mustDisown reports whether the export must remove its owner reference from an object. With the policy Retain,
-// the object must outlive the export, but Kubernetes would delete it together with its owner.
+// droppedEntriesProblem returns why the export doesn't take an offered object over with some content, or the zero
+// value. The object may be the only place that has an entry's value.
+func (o *observed) droppedEntriesProblem(f files) configsync.ConditionReason {
+	if !o.isTakingOver() {
+		return configsync.ConditionReason{}
+	}
+	dropped := filesOf(o.object)
+	for name := range f {
+		delete(dropped, name)
+	}
+	if len(dropped) == 0 {
+		return configsync.ConditionReason{}
+	}
+	return configsync.Reasonf(o.target().takenReason, "The export doesn't take %s %s over, because that would delete its entries %s. "+
+		"Add them to the keys, or remove them from the %[1]s.",
+		o.target().kind, o.objectName(), configsync.QuoteSome(slices.Sorted(maps.Keys(dropped))))
+}
+
+// isTakingOver reports whether the object was offered to the export, which hasn't written it yet.
+func (o *observed) isTakingOver() bool { return o.mayWrite(o.object) && !o.hasWritten(o.object) }
+
+// isOwnedByWorkloads reports whether the workloads become the object's owners. That is the default with a copy for each
+// pod template, because retained copies would pile up.
+func (o *observed) isOwnedByWorkloads() bool {
+	retention := o.export.Spec.Retention
+	return retention.OwnedByWorkloads || (o.hasCopyPerTemplate() && retention.WhenDeleted == "")
+}
+
+// mustDisown reports whether the export must remove its owner reference from an object, which Kubernetes would
+// otherwise delete together with the export. That is the default, because the operator can't know who needs the object.
 //
 // A retained object never gets its owner reference back. It looks like an adopted one, and an export's editor could
 // otherwise delete an object that was only offered for writing.
 func (o *observed) mustDisown(object client.Object) bool {
-	return o.export.Spec.Retention.WhenDeleted == v1.RetentionRetain && o.owns(object)
+	policy := o.export.Spec.Retention.WhenDeleted
+	isRetained := policy == v1.RetentionRetain || (policy == "" && !o.isOwnedByWorkloads())
+	return isRetained && (o.owns(object) || o.isRestored(object))
 }
 
 // withoutExportOwner returns a copy of an object that outlives the export. It has v1.LabelAdopt instead of the

@@ -22,6 +22,35 @@ func eachTarget(t *testing.T, name string, test func(*fixture)) {
 
 func retain(s *fixture) { s.export().Spec.Retention.WhenDeleted = v1.RetentionRetain }
 
+// createWithDelete lets the export create its object again, with the policy Delete.
+func createWithDelete(s *fixture) {
+	s.export().Spec.Retention.WhenDeleted = v1.RetentionDelete
+	delete(s.objects, keyOf(s.objectOf(s.export())))
+	s.reconcile()
+}
+
+func TestTakeoverKeepsEntries(t *testing.T) {
+	for name, options := range map[string]func(*fixture){
+		"with a trial":    asItIs,
+		"without rollout": func(s *fixture) { s.export().Spec.Rollout = nil },
+	} {
+		eachTarget(t, name, func(s *fixture) {
+			options(s)
+			s.adopt("better")
+			files{"mode": "good", "backup": "the only copy"}.fill(s.objectOf(s.export()), false /* immutable */)
+			before := clone(s.objectOf(s.export()))
+			s.run(4 * bake)
+			s.require(equality.Semantic.DeepEqual(before, s.objectOf(s.export())) && s.restarts == 0,
+				"want the object and its pods unchanged")
+			s.require(strings.Contains(s.ready(), `Taken: `) && strings.Contains(s.ready(), `its entries ["backup"]`),
+				"want Ready to name the entry")
+
+			files{"mode": "good"}.fill(s.objectOf(s.export()), false /* immutable */)
+			s.until("the takeover, once the entry is removed", func() bool { return s.runsOnly("better") })
+		})
+	}
+}
+
 func TestAdoptionNeedsLabel(t *testing.T) {
 	offer := map[string]string{v1.LabelAdopt: "web"}
 	for name, c := range map[string]struct {
@@ -63,12 +92,22 @@ func TestWhichObjectsOutliveTheirExport(t *testing.T) {
 		before func(*fixture)
 		stays  bool
 	}{
-		"the default": {asItIs, false},
+		"the default": {asItIs, true},
+		"Delete":      {createWithDelete, false},
 		"Retain":      {retain, true},
 		"adopted":     {func(s *fixture) { s.adopt("good") }, true},
 		"Retain while the store is down": {func(s *fixture) {
+			createWithDelete(s)
 			s.storeDown = true
 			retain(s)
+		}, true},
+		"the default in a pause, for an object of 0.12.0": {func(s *fixture) {
+			createWithDelete(s)
+			s.export().Spec.Retention.WhenDeleted = ""
+			s.export().Spec.ReconcilePolicy = v1.ReconcilePaused
+			s.run(tick)
+			s.require(len(s.objectOf(s.export()).GetOwnerReferences()) == 0, "want no owner")
+			s.export().Spec.ReconcilePolicy = ""
 		}, true},
 		"Delete after Retain": {func(s *fixture) {
 			retain(s)
@@ -77,8 +116,8 @@ func TestWhichObjectsOutliveTheirExport(t *testing.T) {
 		}, true},
 	} {
 		eachTarget(t, name, func(s *fixture) {
-			uid := s.objectOf(s.export()).GetUID()
 			c.before(s)
+			uid := s.objectOf(s.export()).GetUID()
 			s.run(tick)
 			s.storeDown = false
 			s.recreate()

@@ -103,7 +103,7 @@ func (o *observed) isCurrent(f files, digest string) bool {
 	if o.object == nil || o.objectDiffers(f) {
 		return false
 	}
-	if o.mustDisown(o.object) || o.object.GetLabels()[v1.LabelExport] != o.export.Name {
+	if o.object.GetLabels()[v1.LabelExport] != o.export.Name {
 		return false
 	}
 	return !o.targetIsSecret() || o.object.GetAnnotations()[v1.AnnotationDigest] == digest
@@ -139,9 +139,6 @@ func (o *observed) desiredObject(f files, digest string) client.Object {
 		o.annotateTemplateCopy(object, f, digest)
 	}
 	f.fill(object, false /* immutable */)
-	if o.mustDisown(object) {
-		return o.withoutExportOwner(object)
-	}
 	return object
 }
 

@@ -155,3 +155,35 @@ func TestExportRestartsArgoRollout(t *testing.T) {
 		return s.field(rollout, "spec.template.metadata.annotations")
 	})
 }
+
+func TestDeployToolOwnsEntriesAfterMovingOut(t *testing.T) {
+	tier.CI(t)
+	s := sharedKube(t).newFixture(t, 1)
+	s.operate(quick, false)
+	s.set(s.pay, "app", "prefix: app/, data: {MODE: one, DEBUG: 'on'}")
+	export := s.await(s.export(s.pay, "web", "source: {prefix: app/}"), "Synced")
+	s.remove(export)
+	s.equal("the owners", s.field(configMapOf(export), "metadata.ownerReferences"), nil)
+
+	for _, data := range []map[string]any{{"MODE": "two", "DEBUG": "on"}, {"MODE": "two"}} {
+		declared := configMapOf(export)
+		declared.Object["data"] = data
+		must(t, s.api.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(declared), client.FieldOwner("git")))
+		s.equal("the data after an apply without force", s.field(configMapOf(export), "data"), data)
+	}
+}
+
+// TestTakeoverGoesOnWithAddedEntry follows the remedy of a refused takeover, which needs a rollout.
+func TestTakeoverGoesOnWithAddedEntry(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
+	s.grant("restart-rules.yaml")
+	s.runKubelet()
+	s.operate(quick, true)
+	s.apply(s.pay, `{apiVersion: v1, kind: ConfigMap, metadata: {name: web, labels: {conclave.dev/adopt: web}},
+		data: {MODE: first, KEY: only}}`)
+	web := s.newApp(s.pay, "web", 0)
+	s.awaitData(s.await(web.export, "ConfigMapTaken", `its entries ["KEY"]`), "map[KEY:only MODE:first]")
+	s.set(s.pay, "web", "prefix: web/, data: {MODE: second, KEY: only}")
+	s.awaitData(s.await(web.export, "Synced"), "map[KEY:only MODE:second]")
+}

@@ -273,8 +273,8 @@ type ConfigChannelStatus struct {
 	// +optional
 	Readers *int32 `json:"readers,omitempty"`
 
-	// awaited is set if the ConfigSets under the prefix name this ConfigChannel in waitFor.
-	// Argo CD's health script then leaves it to those ConfigSets to report a change's outcome.
+	// awaited is set if a ConfigSet of this Kubernetes namespace writes keys of this channel.
+	// Argo CD's health script then leaves it to the ConfigSet to report a change's outcome.
 	// +optional
 	Awaited bool `json:"awaited,omitempty"`
 

@@ -216,7 +216,7 @@ type ExportSource struct {
 	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || self.endsWith('/')",message="must end in /, such as db/, or be empty"
 	Prefix string `json:"prefix"`
 
-	// overlays are prefixes to merge over prefix. Later ones win.
+	// overlays are prefixes to merge over prefix. Later ones win. Each must have a key.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=8
@@ -225,7 +225,7 @@ type ExportSource struct {
 	Overlays []string `json:"overlays,omitempty"`
 
 	// keys are files, relative to each layer, whose content is exported. Later ones
-	// win. A missing one is skipped, unless it was exported before.
+	// win. Each must exist in some layer.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1

@@ -29,7 +29,7 @@ data:
       return {status = "Progressing", message = "Waiting for the Conclave operator"}
     end
 
-    -- With spec.waitFor, a ConfigSet's health is the verdict on its keys.
+    -- A ConfigSet's health is the verdict on its keys.
     if obj.kind == "ConfigSet" and ready.reason ~= "SyncPaused" then
       -- Failed keys stay Reconciling if their revert may not change the ConfigSet. A sync has no timeout, and would block their revert.
       local why = reason("Reconciling")
@@ -40,6 +40,11 @@ data:
           return {status = health, message = verdict.reason .. ": " .. (verdict.message or "")}
         end
       end
+    end
+
+    -- An export's mistake, such as a misspelled name, has outlasted the time for the rest of its commit.
+    if obj.kind == "ConfigExport" and (conditions.Stalled or {}).status == "True" then
+      return {status = "Degraded", message = ready.reason .. ": " .. (ready.message or "")}
     end
 
     local health = "Degraded"

@@ -25,7 +25,7 @@ func TestWaitFollowsInitialKeys(t *testing.T) {
 	g := &apiFixture{t: t}
 	g.save("kubectl", replayingKubectl)
 	set := func(generation, observed int, value, reason string) string {
-		return fmt.Sprintf(`{"metadata": {"generation": %d}, "spec": {"waitFor": "live", "data": {"a": %q}}, "status": {"observedGeneration": %d, `+
+		return fmt.Sprintf(`{"metadata": {"generation": %d}, "spec": {"data": {"a": %q}}, "status": {"observedGeneration": %d, `+
 			`"conditions": [{"type": "Reconciling", "reason": %q, "message": %[4]q}]}}`, generation, value, observed, reason)
 	}
 	stale := set(2, 1, "x", "Delivered")
@@ -39,14 +39,15 @@ func TestWaitFollowsInitialKeys(t *testing.T) {
 	}{
 		{[]string{stale, stale, set(2, 2, "x", "KeysWithdrawn")}, exitWithdrawn, "KeysWithdrawn"},
 		{[]string{stale, stale, set(2, 2, "x", "ContentRejected")}, exitWithdrawn, "ContentRejected"},
-		{[]string{stale, set(3, 3, "reverted", "Delivered")}, exitWithdrawn, "Newer keys"},
+		{[]string{stale, set(3, 3, "reverted", "Delivered")}, exitChanged, "Newer keys"},
 		{[]string{stale, set(3, 3, "x", "Delivered")}, exitOK, "Delivered"},
-		{[]string{importing(stale, "a"), importing(set(3, 3, "x", "Delivered"), "b")}, exitWithdrawn, "Newer keys"},
+		{[]string{importing(stale, "a"), importing(set(3, 3, "x", "Delivered"), "b")}, exitChanged, "Newer keys"},
 		{[]string{importing(stale, "a"), importing(set(3, 3, "x", "Delivered"), "a")}, exitOK, "Delivered"},
 		{[]string{stale, "cut off", set(2, 2, "x", "Delivered")}, exitOK, "will keep trying"},
 		{[]string{stale, set(2, 2, "x", "Baking"), set(2, 2, "x", "ContentRejected")}, exitWithdrawn, "Baking"},
 		{[]string{set(2, 2, "x", "KeysRefused")}, exitFailure, "KeysRefused"},
-		{[]string{"{}"}, exitFailure, "no spec.waitFor"},
+		{[]string{"{}", "{}", set(0, 0, "x", "Delivered")}, exitOK, "No ConfigChannel rolls out the keys yet"},
+		{[]string{stale, set(2, 2, "x", "ChannelMismatch"), set(2, 2, "x", "Delivered")}, exitOK, "ChannelMismatch"},
 		{nil, exitNotFound, "doesn't exist"},
 	} {
 		g.save("replies", strings.Join(c.replies, "\n"))

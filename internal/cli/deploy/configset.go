@@ -21,7 +21,6 @@ type configSet struct {
 		Generation int64
 	}
 	Spec struct {
-		WaitFor    string
 		Data       map[string]string
 		BinaryData map[string][]byte
 		DataFrom   []struct {

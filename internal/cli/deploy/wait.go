@@ -25,22 +25,29 @@ import (
 // after the ConfigSet.
 const unusedGrace = 20 * time.Second
 
+// verdictGrace is how long a ConfigSet may lack a verdict before the wait fails. Its ConfigChannel may come later in the
+// same deploy.
+const verdictGrace = 40 * time.Second
+
 // These condition reasons end the wait. They are copied from api/v1, which the command line doesn't link.
 const (
 	reasonDelivered       = "Delivered"
 	reasonKeysWithdrawn   = "KeysWithdrawn"
 	reasonContentRejected = "ContentRejected"
 	reasonKeysRefused     = "KeysRefused"
-	reasonChannelMismatch = "ChannelMismatch"
 	reasonReplaced        = "Replaced"
 )
 
-// reasonCopiesUnused is set by this command, not by the operator, once unusedGrace has passed.
-const reasonCopiesUnused = "CopiesUnused"
+// These reasons are set by this command, not by the operator, once unusedGrace or verdictGrace has passed.
+const (
+	reasonCopiesUnused = "CopiesUnused"
+	reasonNoVerdict    = "NoVerdict"
+)
 
 const configSetType = "configsets.conclave.dev"
 
-var errNoChannel = errors.New("the ConfigSet has no spec.waitFor; set it to the name of the ConfigChannel that rolls out its keys")
+// ErrReplaced sets the exit status of a wait whose keys a later deploy has replaced. It is not printed.
+var ErrReplaced = errors.New("replaced")
 
 type waitOptions struct{ object string }
 
@@ -50,13 +57,14 @@ func WaitCommand(env *command.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "wait configset/NAME",
 		Short: "Wait until a ConfigSet's keys are rolled out",
-		Long: `Wait until the ConfigChannel in a ConfigSet's spec.waitFor has rolled out what the
-ConfigSet and its sources hold now, and the pods run it. Run it after helm upgrade or kubectl
+		Long: `Wait until the ConfigChannels of a ConfigSet's keys have rolled out what the ConfigSet and
+its sources hold now, and the pods of their ConfigExports run it. Run it after helm upgrade or kubectl
 apply. New values that came with a pod template had no trial, so it also waits until their pods
 have worked for one bake. A warning names each workload that was left behind, such as a paused one.
 
-It exits with status 8 if those keys are withdrawn, undone or replaced, or fail that bake. It exits
-with 1 if they are refused, if the ConfigSet is otherwise Stalled, or if for 20 s no workload uses an
+It exits with status 8 if those keys are withdrawn or undone, or their pods fail. It exits with 4
+if a later deploy replaces them, so don't roll back then. It exits with 1 if they are refused, if a
+name matches nothing, if no ConfigChannel rolls them out, or if for 20 s no workload uses an
 exported copy. It prints progress on standard error. It waits through outages, and without a
 limit unless you pass --timeout. If it ends early, the rollout continues.
 
@@ -106,6 +114,8 @@ type waiter struct {
 	awaited declaredKeys
 	// unusedSince is when the status began to list unused copies. It is zero while it lists none.
 	unusedSince time.Time
+	// noVerdictSince is when the status began to lack a verdict. It is zero while it has one.
+	noVerdictSince time.Time
 }
 
 // wait polls the ConfigSet and prints the progress, until the rollout has a result or ctx ends.
@@ -114,7 +124,7 @@ func (w *waiter) wait(ctx context.Context, env *command.Env) error {
 	backoff := bounded.Backoff{Min: 50 * time.Millisecond, Max: 2 * time.Second}
 	for backoff.Wait(ctx) {
 		status, err := w.poll(ctx)
-		if errors.Is(err, kubectl.ErrForbidden) || errors.Is(err, kubectl.ErrNotFound) || errors.Is(err, errNoChannel) {
+		if errors.Is(err, kubectl.ErrForbidden) || errors.Is(err, kubectl.ErrNotFound) {
 			return err
 		}
 		if err != nil {
@@ -123,9 +133,11 @@ func (w *waiter) wait(ctx context.Context, env *command.Env) error {
 		switch status.Reason {
 		case reasonDelivered:
 			return env.ShowLine(status, status.Message)
-		case reasonKeysWithdrawn, reasonContentRejected, reasonReplaced:
+		case reasonKeysWithdrawn, reasonContentRejected:
 			return errors.Join(env.ShowLine(status, status.Message), rollouts.ErrWithdrawn)
-		case reasonKeysRefused, reasonChannelMismatch, reasonCopiesUnused:
+		case reasonReplaced:
+			return errors.Join(env.ShowLine(status, status.Message), ErrReplaced)
+		case reasonKeysRefused, reasonCopiesUnused, reasonNoVerdict:
 			return errors.New(status.Message)
 		}
 		if status.isStalled {
@@ -158,6 +170,9 @@ func (w *waiter) poll(ctx context.Context) (rolloutStatus, error) {
 	if set.isStalledOn(w.awaited) {
 		return set.condition("Stalled"), nil
 	}
+	if status := w.trackMissingVerdict(set, time.Now()); status.Message != "" {
+		return status, nil
+	}
 	if set.statusDescribes(w.awaited) {
 		return w.trackUnusedCopies(set, time.Now()), nil
 	}
@@ -177,6 +192,23 @@ func (w *waiter) poll(ctx context.Context) (rolloutStatus, error) {
 		progress += " Its last report: " + ready.Message
 	}
 	return rolloutStatus{Message: progress}, nil
+}
+
+// trackMissingVerdict returns the zero value unless the operator has read the ConfigSet, and gives no verdict because no
+// ConfigChannel rolls out its keys. The status is then pending, and becomes reasonNoVerdict after verdictGrace.
+func (w *waiter) trackMissingVerdict(set *configSet, now time.Time) rolloutStatus {
+	if !set.hasObserved(set.Metadata.Generation) || set.condition("Reconciling").Reason != "" {
+		w.noVerdictSince = time.Time{}
+		return rolloutStatus{}
+	}
+	if w.noVerdictSince.IsZero() {
+		w.noVerdictSince = now
+	}
+	if now.Sub(w.noVerdictSince) < verdictGrace {
+		return rolloutStatus{Message: "No ConfigChannel rolls out the keys yet."}
+	}
+	return rolloutStatus{Reason: reasonNoVerdict, Message: "no ConfigChannel rolls out the keys, so there is no verdict; " +
+		"create one, or correct its prefix and layers. The ConfigSet says: " + set.condition("Ready").Message}
 }
 
 // trackUnusedCopies returns the rollout's status, which is normally the condition Reconciling. But if no
@@ -204,9 +236,6 @@ func (w *waiter) readSet(ctx context.Context) (*configSet, error) {
 	set := new(configSet)
 	if err := w.kube.Get(ctx, w.object, set); err != nil {
 		return nil, err
-	}
-	if set.Spec.WaitFor == "" {
-		return nil, errNoChannel
 	}
 	return set, nil
 }

@@ -49,3 +49,21 @@ func TestWaitStalled(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitWithoutVerdict(t *testing.T) {
+	var w waiter
+	for _, step := range []struct {
+		second       int64
+		status, want string
+	}{
+		{0, `"observedGeneration": 2`, ""},
+		{30, `"observedGeneration": 2, "conditions": [{"type": "Reconciling", "reason": "Delivering"}]`, ""},
+		{45, `"observedGeneration": 2`, ""},
+		{85, `"observedGeneration": 2`, reasonNoVerdict},
+		{90, `"observedGeneration": 1`, ""},
+	} {
+		if got := w.trackMissingVerdict(setWithStatus(t, step.status), time.Unix(step.second, 0)); got.Reason != step.want {
+			t.Errorf("second %d: got %+v, want the reason %q", step.second, got, step.want)
+		}
+	}
+}

@@ -42,36 +42,15 @@ func writesKeysOf(set *v1.ConfigSet, channel *v1.ConfigChannel) bool {
 		len(configsync.RolledOutPrefixes(channel, set)) > 0
 }
 
-// isAwaited reports whether at least one of sets writes the channel's keys, and all that do so name the channel
-// in spec.waitFor. Argo CD's health script then leaves it to those ConfigSets to report a change's outcome.
+// isAwaited reports whether one of sets writes the channel's keys. Argo CD's health script then leaves it to that
+// ConfigSet to report a change's outcome.
 func isAwaited(channel *v1.ConfigChannel, sets []v1.ConfigSet) bool {
-	awaited := false
-	for i := range sets {
-		set := &sets[i]
-		if !writesKeysOf(set, channel) {
-			continue
-		}
-		if set.Spec.WaitFor != channel.Name {
-			return false
-		}
-		awaited = true
-	}
-	return awaited
+	return slices.ContainsFunc(sets, func(set v1.ConfigSet) bool { return writesKeysOf(&set, channel) })
 }
 
-// wasDelivered reports whether at least one of sets names the channel in spec.waitFor, and the last verdict on
-// all that do so was Delivered.
+// wasDelivered reports whether at least one of sets writes the channel's keys, and the last verdict on all that do so
+// was Delivered.
 func wasDelivered(channel *v1.ConfigChannel, sets []v1.ConfigSet) bool {
-	delivered := false
-	for i := range sets {
-		set := &sets[i]
-		if set.Spec.WaitFor != channel.Name {
-			continue
-		}
-		if !configsync.WasDelivered(set) {
-			return false
-		}
-		delivered = true
-	}
-	return delivered
+	isUndelivered := func(set v1.ConfigSet) bool { return writesKeysOf(&set, channel) && !configsync.WasDelivered(&set) }
+	return isAwaited(channel, sets) && !slices.ContainsFunc(sets, isUndelivered)
 }

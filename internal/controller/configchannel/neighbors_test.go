@@ -6,7 +6,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-func TestAChannelIsAwaitedIfAllItsConfigSetsWait(t *testing.T) {
+func TestChannelIsAwaitedByItsWriters(t *testing.T) {
 	channel := &v1.ConfigChannel{Spec: v1.ConfigChannelSpec{Prefix: "app/"}}
 	channel.Name = "live"
 	type specs = []v1.ConfigSetSpec
@@ -17,9 +17,9 @@ func TestAChannelIsAwaitedIfAllItsConfigSetsWait(t *testing.T) {
 	}{
 		"no ConfigSet":              {nil, false},
 		"one waits":                 {specs{waiting}, true},
-		"one of two waits":          {specs{waiting, {Prefix: "app/b/"}}, false},
-		"another prefix doesn't":    {specs{waiting, {Prefix: "other/"}}, true},
-		"one waits for another":     {specs{{Prefix: "app/", WaitFor: "canary"}}, false},
+		"one without waitFor":       {specs{{Prefix: "app/b/"}}, true},
+		"one of another prefix":     {specs{{Prefix: "other/"}}, false},
+		"one waits for another":     {specs{{Prefix: "app/", WaitFor: "canary"}}, true},
 		"one writes somewhere else": {specs{{Prefix: "app/", WaitFor: "live", Namespace: "shop"}}, false},
 	} {
 		var sets []v1.ConfigSet

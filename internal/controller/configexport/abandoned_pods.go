@@ -2,12 +2,12 @@ package configexport
 
 import "context"
 
-// mayHaveStuckPod reports whether an export with spec.rollout has a StatefulSet that lacks an available pod.
+// mayHaveStuckPod reports whether an export has a StatefulSet that lacks an available pod.
 // It is false if the export is paused or the operator may not restart workloads, because o.workloads is then empty.
 func (o *observed) mayHaveStuckPod() bool {
 	for name, w := range o.workloads {
 		if name.Kind == "StatefulSet" && w.hasMissingOrOutdatedPods() {
-			return o.export.Spec.Rollout != nil
+			return true
 		}
 	}
 	return false
@@ -17,7 +17,7 @@ func (o *observed) mayHaveStuckPod() bool {
 // store is down. A StatefulSet waits forever for a broken pod, and the copy may be why that pod broke: the copy lacked
 // a new key, or was never made.
 func (r *reconciler) deleteAbandonedPods(ctx context.Context, o *observed) error {
-	if o.export.Spec.CopyOf == "" || !o.isAdmitted() || !o.mayHaveStuckPod() {
+	if o.export.Spec.CopyOf == "" || o.export.Spec.Rollout == nil || !o.isAdmitted() || !o.mayHaveStuckPod() {
 		return nil
 	}
 	for _, name := range o.existingWorkloads() {

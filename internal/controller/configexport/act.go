@@ -40,11 +40,12 @@ func (r *reconciler) act(ctx context.Context, g *group, next []decision) (reason
 	for i, o := range g.exports {
 		next[i].withdrawal = r.link(o).readWithdrawal(ctx, o, &next[i].rollout)
 		report := buildReport(g, o, &next[i])
+		r.stallOnMistake(ctx, o, &report)
 		next[i].state = deliveryState(&report.status)
 		after := o.export.DeepCopy()
 		after.Status = report.status
 		writeStatus := r.driver.Report
-		if o.staysReady(report.ready) && !o.isInSeedRestart(&report.status) {
+		if o.staysReady(report.ready) && !o.isInSeedRestart(&report.status) && len(o.stuckPodNotes()) == 0 {
 			writeStatus = r.driver.ReportOutage
 		}
 		if err := writeStatus(ctx, o.export, after, &after.Status.SyncStatus, report.ready); err != nil {

@@ -33,8 +33,10 @@ type content struct {
 	// keyCounts holds the number of keys in each layer, base first.
 	keyCounts []int
 	// sources are the stored keys that source.keys found.
-	sources  []string
-	warnings []string
+	sources []string
+	// absentOverlays are the spec's overlays that have no key at all, not even one that source.keys omits.
+	absentOverlays []string
+	warnings       []string
 }
 
 // documentFormats maps spec.format to the format of the render, and to the default name of its entry. Formats
@@ -123,6 +125,9 @@ func readContent(ctx context.Context, s *configsync.Store, spec *v1.ConfigExport
 		sources:       rendered.Sources,
 		warnings:      renderWarnings(withLayers(&spec.Source, rendered.Layers), rendered),
 	}
+	if c.absentOverlays, err = findAbsentOverlays(ctx, s, &spec.Source, rendered); err != nil {
+		return content{}, err
+	}
 	switch {
 	case spec.Fallback:
 		c.files[v1.FallbackKey], err = encodeFallback(s, options, rendered)
@@ -134,6 +139,28 @@ func readContent(ctx context.Context, s *configsync.Store, spec *v1.ConfigExport
 		c.files[cmp.Or(spec.FileName, form.fileName)] = string(rendered.Bytes)
 	}
 	return c, err
+}
+
+// findAbsentOverlays returns the overlays that have no key in a render's revision or release. A render of some files
+// counts only those, so it lists each overlay that has none of them.
+func findAbsentOverlays(
+	ctx context.Context, s *configsync.Store, source *v1.ExportSource, rendered *store.Document,
+) (absent []string, _ error) {
+	at := renderOptions(&v1.ConfigExportSpec{Source: *source}).Pin(rendered).ReadOptions
+	for i, overlay := range source.Overlays {
+		if rendered.Keys[1+i] > 0 {
+			continue
+		}
+		page, err := s.List(ctx, s.Namespace, store.ListOptions{ReadOptions: at, Prefix: overlay, Limit: 1})
+		switch {
+		case errors.Is(err, store.CodeForbidden): // The export may read only its files.
+		case err != nil:
+			return nil, err
+		case len(page.Entries) == 0:
+			absent = append(absent, overlay)
+		}
+	}
+	return absent, nil
 }
 
 // render has a node render the source. It rejects reserved variable names, such as LD_PRELOAD. Nodes check those

@@ -53,6 +53,9 @@ func readFiles(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 	for i, result := range batch.Results {
 		layers[i].Prefix = items[i].Prefix
 		c.keyCounts[i] = len(result.Entries)
+		if len(result.Entries) == 0 && slices.Contains(source.Overlays, items[i].Prefix) {
+			c.absentOverlays = append(c.absentOverlays, items[i].Prefix)
+		}
 		for _, entry := range result.Entries {
 			layers[i].Parts = append(layers[i].Parts, document.Part{Key: entry.Key, MediaType: entry.Type, Value: entry.Value})
 		}

@@ -122,7 +122,7 @@ func (o *observed) recordSources(status *v1.ConfigExportStatus, r readResult, di
 // reports any problem with the stable content that should replace it.
 func (o *observed) deliveredCondition(r readResult) configsync.ConditionReason {
 	if !r.isOldContent {
-		return o.syncedCondition(r.content)
+		return cmp.Or(o.unmatchedNameProblem(r), o.syncedCondition(r.content))
 	}
 	return cmp.Or(o.contentProblem(o.stable),
 		configsync.Reasonf(v1.ReasonSynced, "%s %s keeps its old content.", o.target().kind, o.objectName()))
@@ -206,6 +206,10 @@ func (o *observed) contentProblem(r readResult) configsync.ConditionReason {
 	if r.failure.Reason != "" {
 		return r.failure
 	}
-	return cmp.Or(o.missingSourceProblem(r), r.content.files.check(o.target().kind),
+	unmatched := o.unmatchedNameProblem(r)
+	if o.isReturn(r) {
+		unmatched = configsync.ConditionReason{} // It must not block a rollback. Ready still reports it.
+	}
+	return cmp.Or(o.missingSourceProblem(r), unmatched, r.content.files.check(o.target().kind),
 		o.droppedEntriesProblem(r.content.files))
 }

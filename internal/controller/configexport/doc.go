@@ -27,6 +27,8 @@
 // original.go collects the facts for that, and seed.go writes a deploy's content. With spec.templateHash, each pod
 // template has its own copy, and old_copies.go lets Kubernetes delete the earlier ones.
 //
+// sources.go finds the layers and files that are missing, and mistakes.go stalls an export that needs a person.
+//
 // Package verdict says when a change is delivered. evidence.go collects its input. Package podread says
 // whether a pod may have read earlier content. unwatched.go finds the changes that the operator may have missed.
 //

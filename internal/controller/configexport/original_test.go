@@ -99,7 +99,7 @@ func (f *copyFixture) commit(mode string) {
 }
 
 func (f *copyFixture) sync() {
-	driver := &configsync.Driver{Client: f.cluster, Live: f.cluster, Events: f}
+	driver := &configsync.Driver{Client: f.cluster, Live: f.cluster, Cache: f.cluster, Events: f}
 	p := &reconciler{driver: driver, readers: &f.controller.readers, links: map[string]*storeLink{"web": {source: f}}}
 	o := &observed{
 		export: f.export().DeepCopy(), clusterID: f.clusterID,

@@ -44,6 +44,9 @@ func buildReport(g *group, o *observed, d *decision) statusReport {
 			"The %s is current, but a workload still has pods from before its restart, which may run other values.",
 			o.target().kind)
 	}
+	if condition.Reason == v1.ReasonSynced && len(o.stuckPodNotes()) > 0 {
+		condition.Reason = v1.ReasonCandidateBlocked
+	}
 	state := deliveryState(&r.status)
 	// A write counts as evidence once it was read back, and no watch reports the write of a Secret.
 	wroteSecret := o.targetIsSecret() && attempted.object != nil

@@ -344,7 +344,7 @@ func (s *fixture) checkInvariants(in *trial.Input, plan *trial.Plan) {
 // reconcile reconciles all exports, and returns the time until the next.
 func (s *fixture) reconcile() time.Duration {
 	p := &reconciler{
-		driver:  &configsync.Driver{Client: s.cluster, Live: s.cluster, Events: s},
+		driver:  &configsync.Driver{Client: s.cluster, Live: s.cluster, Cache: s.cluster, Events: s},
 		readers: &s.controller.readers,
 	}
 	p.links = map[string]*storeLink{"web": {source: s}, secondName: {source: s.second}}

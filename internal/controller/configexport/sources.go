@@ -9,11 +9,33 @@ import (
 )
 
 // An export's source consists of layers: a base prefix, and overlay prefixes whose keys override it. This file
-// detects content that has lost a layer or a file, which the export then refuses to deliver.
+// detects content that lacks a layer or a file, which the export then refuses to deliver.
 
-// missingSourceProblem returns why the content is incomplete, or the zero value. An overlay that never had keys is
-// fine, but one that was emptied isn't: if prod/ is deleted by mistake, production must not restart on the
-// base's values.
+// unmatchedNameProblem returns which overlays or files of the spec match nothing, or the zero value. An undo may rightly
+// return to a release without them. A fallback must repeat its agent's options, even an overlay that is still empty.
+func (o *observed) unmatchedNameProblem(r readResult) configsync.ConditionReason {
+	source := &o.export.Spec.Source
+	if r.undone || r.isOldContent || o.export.Spec.Fallback {
+		return configsync.ConditionReason{}
+	}
+	if len(r.content.absentOverlays) > 0 {
+		return configsync.Reasonf(v1.ReasonSourceEmpty, "The overlays %s have no keys. Write some, or correct spec.source.overlays.",
+			configsync.QuoteSome(r.content.absentOverlays))
+	}
+	absent := slices.DeleteFunc(slices.Clone(source.Keys), func(name string) bool {
+		return slices.ContainsFunc(r.content.layers(source), func(layer string) bool {
+			return slices.Contains(r.content.sources, layer+name)
+		})
+	})
+	if len(absent) > 0 {
+		return configsync.Reasonf(v1.ReasonSourceEmpty, "No layer has the keys %s. Write them, if only as files without fields, "+
+			"or correct spec.source.keys.", configsync.QuoteSome(absent))
+	}
+	return configsync.ConditionReason{}
+}
+
+// missingSourceProblem returns which layer or file the content has lost, or the zero value. If prod/ is deleted by
+// mistake, production must not restart on the base's values.
 func (o *observed) missingSourceProblem(r readResult) configsync.ConditionReason {
 	source := &o.export.Spec.Source
 	if o.export.Spec.CopyOf != "" {
@@ -46,18 +68,14 @@ func (o *observed) missingSourceProblem(r readResult) configsync.ConditionReason
 // allowed if the spec names a release, or if a channel returns to earlier content. For example, if a rollout
 // added the first keys under prod/, its withdrawal or undo must empty that overlay again.
 func (o *observed) mayShrink(r readResult) bool {
-	source := &o.export.Spec.Source
+	return o.export.Spec.Source.Release != "" || r.undone || o.isReturn(r)
+}
+
+// isReturn reports whether a channel's content is the export's current or previous content.
+func (o *observed) isReturn(r readResult) bool {
 	status := &o.export.Status
-	switch {
-	case source.Release != "":
-		return true
-	case source.Channel == "":
-		return false
-	case r.undone:
-		return true
-	}
 	digest := o.digest(r.content.files)
-	return digest == status.Digest || digest == status.PreviousDigest
+	return o.export.Spec.Source.Channel != "" && (digest == status.Digest || digest == status.PreviousDigest)
 }
 
 // missingFileProblem is missingSourceProblem for an export with source.keys.
@@ -101,8 +119,8 @@ func (o *observed) partitionOverlays(c content) (filled, empty []string) {
 	return filled, empty
 }
 
-// syncedCondition returns the Ready condition for a current object. It lists empty overlays and missing keys,
-// which may be misspelled, and the render's warnings.
+// syncedCondition returns the Ready condition for a current object. It lists the overlays that add nothing, and
+// the render's warnings.
 func (o *observed) syncedCondition(c content) configsync.ConditionReason {
 	source := &o.export.Spec.Source
 	message := fmt.Sprintf("%s %s is current.", o.target().kind, o.objectName())
@@ -111,14 +129,6 @@ func (o *observed) syncedCondition(c content) configsync.ConditionReason {
 		message += fmt.Sprintf(" The overlays %s have no keys.", configsync.QuoteSome(empty))
 	} else if len(empty) > 0 {
 		message += fmt.Sprintf(" The overlays %s have none of source.keys.", configsync.QuoteSome(empty))
-	}
-	absent := slices.DeleteFunc(slices.Clone(source.Keys), func(name string) bool {
-		return slices.ContainsFunc(c.layers(source), func(layer string) bool {
-			return slices.Contains(c.sources, layer+name)
-		})
-	})
-	if len(absent) > 0 {
-		message += fmt.Sprintf(" No layer has the keys %s.", configsync.QuoteSome(absent))
 	}
 	warnings := c.warnings
 	if len(warnings) > 0 && len(o.sensitive) > 0 {

@@ -5,14 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// The ConfigChannel of spec.waitFor may never start a rollout of the keys: a layer has lost all its keys, or the
+// A ConfigChannel may never start a rollout of the keys: a layer has lost all its keys, or the
 // change has failed in the channel of its spec.after. A pipeline should end then, and not at its timeout.
 
 // readBlocker returns the verdict on keys for which a channel starts no rollout until somebody acts. It returns the
@@ -48,8 +47,8 @@ func (o *observed) readBlocker(
 	return withdrawnEarlier(first.Name, earlier.failedPodMessage(), channel), earlier.err
 }
 
-// withdrawnEarlier returns the verdict on a change that was withdrawn before it reached the channel of
-// spec.waitFor. failedPod may be empty.
+// withdrawnEarlier returns the verdict on a change that was withdrawn before it reached a channel.
+// failedPod may be empty.
 func withdrawnEarlier(withdrawnIn, failedPod string, channel *v1.ConfigChannel) configsync.ConditionReason {
 	details := strings.TrimSpace(failedPod + " ConfigChannel " + channel.Name + ": " + readyMessage(channel))
 	return configsync.Reasonf(v1.ReasonKeysWithdrawn, "The change was withdrawn in channel %s. %s", withdrawnIn, details)
@@ -81,6 +80,7 @@ func (o *observed) firstInLine(
 		if err := live.Get(ctx, client.ObjectKeyFromObject(&all.Items[i]), channel); err != nil {
 			return nil, err
 		}
+		channel = o.visibleChannel(channel)
 	}
 	return channel, nil
 }
@@ -98,9 +98,5 @@ func awaitsOtherChannel(channel *v1.ConfigChannel) bool {
 }
 
 func readyReason(channel *v1.ConfigChannel) string {
-	ready := meta.FindStatusCondition(channel.Status.Conditions, v1.ConditionReady)
-	if ready == nil {
-		return ""
-	}
-	return ready.Reason
+	return configsync.ReadyReason(&channel.Status.SyncStatus)
 }

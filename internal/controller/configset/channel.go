@@ -8,32 +8,28 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// readDelivery observes how far the ConfigChannel of spec.waitFor has rolled out the ConfigSet's keys. The store
+// readDelivery completes a delivery with how far its ConfigChannel has rolled out the ConfigSet's keys. The store
 // must have the declared keys at o.revision.
 //
 // A channel serves releases, which are fixed copies of the keys. A rollout moves the readers from the stable
 // release to a new release, the candidate. So readDelivery compares the keys with both releases.
-func (o *observed) readDelivery(ctx context.Context, live, cache client.Reader, s *configsync.Store) delivery {
-	channel := new(v1.ConfigChannel)
-	if err := live.Get(ctx, client.ObjectKey{Namespace: o.set.Namespace, Name: o.set.Spec.WaitFor}, channel); err != nil {
-		return delivery{err: client.IgnoreNotFound(err)}
-	}
+func (o *observed) readDelivery(
+	ctx context.Context, live, cache client.Reader, s *configsync.Store, d delivery,
+) delivery {
+	channel := d.channel
 	status := &channel.Status
-	d := o.readExports(ctx, cache, channel.Name)
-	d.channel = channel
-	d.triesOnlyCandidate = o.triesOnlyCandidate()
-	d.wasDelivered = o.deliveryDigest(channel) == o.set.Status.DeliveredDigest
+	d.triesOnlyCandidate = o.triesOnlyCandidate(channel)
 	prefixes := configsync.RolledOutPrefixes(channel, o.set)
 	keys := o.declaredUnder(prefixes)
 	// A channel with layers rolls out only those sub-prefixes, such as app/eu/. If none of them has a declared
 	// key, spec.waitFor names the wrong channel. The exception is an empty ConfigSet whose whole prefix lies
 	// within one layer, because the channel would roll out any key that is added to it.
-	d.missesLayers = len(channel.Spec.Layers) > 0 && len(keys) == 0 && !slices.Contains(prefixes, o.set.Spec.Prefix)
+	hasNoKey := len(keys) == 0 && !slices.Contains(prefixes, o.set.Spec.Prefix)
+	d.missesLayers = d.isNamed && len(channel.Spec.Layers) > 0 && hasNoKey
 	d.channelSawKeys = status.ClusterID == o.clusterID && status.Revision >= int64(o.lastWrite(keys))
 	if d.err != nil || !d.channelSawKeys || !rollsOutKeysOf(channel, o.set) {
 		return d

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,8 +16,8 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// With spec.waitFor, a ConfigSet tells deploy tools such as Helm whether a ConfigChannel has rolled out its
-// keys. They wait while the condition Reconciling is true, and fail once Stalled is true.
+// A ConfigSet tells deploy tools such as Helm whether its ConfigChannels have rolled out its keys.
+// They wait while the condition Reconciling is true, and fail once Stalled is true.
 //
 // A rollout moves the channel's readers from the stable release (a fixed copy of the keys) to a new release, the
 // candidate. If readers fail, the rollout is withdrawn, and the channel may retry it later. In the channel's
@@ -29,13 +30,29 @@ var permanentFailures = []string{
 	v1.ReasonKeyNotSensitive, v1.ReasonForbidden, v1.ReasonStoreRefused,
 }
 
-// delivery describes how far the ConfigChannel of spec.waitFor has rolled out the ConfigSet's keys.
+// mistakes are the reasons of a verdict that stall the ConfigSet after configsync.MistakeGrace. The first three repeat
+// Ready. A missing ConfigMap or Secret isn't among them, because another controller may take long to write it.
+var mistakes = []string{
+	v1.ReasonClusterMissing, v1.ReasonImportMissing, v1.ReasonPrefixTaken,
+	v1.ReasonChannelMissing, v1.ReasonChannelMismatch, v1.ReasonDeliveryBlocked,
+}
+
+// channelMistakes are the Ready reasons with which a ConfigChannel starts no rollout until somebody acts.
+var channelMistakes = []string{
+	v1.ReasonNoKeys, v1.ReasonAfterInvalid, v1.ReasonChannelTaken, v1.ReasonForbidden, v1.ReasonStoreRefused,
+}
+
+// delivery describes how far one ConfigChannel has rolled out the ConfigSet's keys.
 type delivery struct {
 	// err is the error of a read. The other fields are then invalid.
 	err error
 	// channel is nil if the ConfigChannel doesn't exist.
 	channel *v1.ConfigChannel
-	// missesLayers is set if the channel rolls out only some sub-prefixes (its layers), and the ConfigSet has no
+	// isNamed is set for the channel of spec.waitFor. isChanged is the next value of its entry in status.channels.
+	isNamed, isChanged bool
+	// wave is the ConfigSet's sync wave.
+	wave int
+	// missesLayers is set if the named channel rolls out only some sub-prefixes (its layers), and the ConfigSet has no
 	// key in them.
 	missesLayers bool
 	// channelSawKeys is set if the channel's status describes a revision at or after the last write of the keys.
@@ -60,8 +77,8 @@ type delivery struct {
 	storeIsDown bool
 }
 
-// deliveryCondition returns the reason and message of the conditions Reconciling and Stalled, on which deploy
-// tools wait. It returns the zero value if the ConfigSet has neither. Unless ready is Synced, d has only exports.
+// deliveryCondition returns one channel's result, as the reason and message of the conditions Reconciling and Stalled.
+// Unless ready is Synced, d has only the channel and its exports.
 func deliveryCondition(set *v1.ConfigSet, ready configsync.ConditionReason, d delivery) configsync.ConditionReason {
 	return d.withStuckPod(deliveryVerdict(set, ready, d))
 }
@@ -69,8 +86,11 @@ func deliveryCondition(set *v1.ConfigSet, ready configsync.ConditionReason, d de
 // deliveryVerdict is deliveryCondition without the warning about a pod that blocks an update.
 func deliveryVerdict(set *v1.ConfigSet, ready configsync.ConditionReason, d delivery) configsync.ConditionReason {
 	name := set.Spec.WaitFor
+	if d.channel != nil {
+		name = d.channel.Name
+	}
 	switch {
-	case name == "", ready.Reason == v1.ReasonReplaced:
+	case ready.Reason == v1.ReasonReplaced:
 		return configsync.ConditionReason{}
 	case slices.Contains(permanentFailures, ready.Reason):
 		return configsync.Reasonf(v1.ReasonKeysRefused, "%s", strings.TrimSpace(ready.Message+" "+d.keptSeedWarning()))
@@ -89,19 +109,20 @@ func deliveryVerdict(set *v1.ConfigSet, ready configsync.ConditionReason, d deli
 	case !rollsOutKeysOf(d.channel, set):
 		return configsync.Reasonf(v1.ReasonChannelMismatch, "ConfigChannel %s doesn't roll out prefix %q of this cluster and store namespace. "+
 			"Name one that does in spec.waitFor.", name, set.Spec.Prefix)
-	case d.triesOnlyCandidate:
-		return d.combineExports() // A team's pipeline neither waits for another team's candidate, nor fails with it.
+	case d.storeIsDown, d.hasFinished():
+		return cmp.Or(d.exportMistake(), d.combineExports()) // Only the exports know what the pods run.
 	case !d.channelSawKeys:
-		return configsync.Reasonf(v1.ReasonDelivering, "ConfigChannel %s hasn't seen the keys yet. If that lasts, read its condition Ready.",
-			name)
-	case d.inStable && !d.otherKeysAreRollingOut():
-		return d.combineExports() // The channel has finished, but only the exports know what the pods run.
+		return cmp.Or(d.channelMistake(), configsync.Reasonf(v1.ReasonDelivering,
+			"ConfigChannel %s hasn't seen the keys yet. If that lasts, read its condition Ready.", name))
 	case d.blocker.Reason != "" && !d.inStable && !d.keysAreRollingOut():
 		return d.blocker
 	case d.inCandidate && isFinalWithdrawal(&d.channel.Status):
 		return configsync.Reasonf(v1.ReasonKeysWithdrawn, "The change was withdrawn. %s", d.withdrawalMessage())
 	case d.inCandidate && awaitsFirstRetry(&d.channel.Status):
 		return configsync.Reasonf(v1.ReasonDelivering, "The verdict waits for the first retry. %s", d.withdrawalMessage())
+	}
+	if mistake := cmp.Or(d.channelMistake(), d.exportMistake()); mistake.Reason != "" {
+		return mistake
 	}
 	// The rollout is still to come or is running. Name the workload that may hold it up, such as a paused one.
 	cause := cmp.Or(d.missingCopyMessage(), d.manualUpdateMessage())
@@ -110,6 +131,39 @@ func deliveryVerdict(set *v1.ConfigSet, ready configsync.ConditionReason, d deli
 	}
 	return configsync.Reasonf(v1.ReasonDelivering, "ConfigChannel %s: %s", name, readyMessage(d.channel))
 }
+
+// channelMistake returns the verdict on a ConfigChannel with one of channelMistakes, or else the zero value.
+func (d delivery) channelMistake() configsync.ConditionReason {
+	isCurrent := d.channel.Status.ObservedGeneration == d.channel.Generation
+	if !isCurrent || !slices.Contains(channelMistakes, readyReason(d.channel)) {
+		return configsync.ConditionReason{}
+	}
+	return configsync.Reasonf(v1.ReasonDeliveryBlocked, "ConfigChannel %s: %s", d.channel.Name, readyMessage(d.channel))
+}
+
+// hasFinished reports whether the channel has rolled out the keys. A team's pipeline neither waits for the candidate of
+// an import's source, nor fails with it.
+func (d delivery) hasFinished() bool {
+	return d.triesOnlyCandidate || (d.channelSawKeys && d.inStable && !d.otherKeysAreRollingOut())
+}
+
+// isWithdrawn reports whether the channel has given up on the keys. A later retry may be running.
+func (d delivery) isWithdrawn() bool {
+	if !d.inCandidate || d.inStable || d.triesOnlyCandidate {
+		return false
+	}
+	return isFinalWithdrawal(&d.channel.Status) || d.channel.Status.Rollout.Retry > 1
+}
+
+// isInFirstRetry reports whether the keys were withdrawn once, and their first retry is scheduled or running.
+func (d delivery) isInFirstRetry() bool {
+	return d.inCandidate && !d.inStable && (awaitsFirstRetry(&d.channel.Status) || d.channel.Status.Rollout.Retry == 1)
+}
+
+// isUnderWay reports whether the channel is known to have no result for the keys yet.
+func (d delivery) isUnderWay() bool { return d.err == nil && !d.hasFinished() && !d.isWithdrawn() }
+
+func (d delivery) isPaused() bool { return d.channel.Spec.ReconcilePolicy == v1.ReconcilePaused }
 
 // podsRunKeys reports whether a verdict ends the wait of deploy tools with success. Only conclave wait also waits
 // for the bake of untried content.
@@ -191,22 +245,32 @@ func readyMessage(channel *v1.ConfigChannel) string {
 	return ready.Message
 }
 
-// setDeliveryConditions sets Reconciling and Stalled from the result of deliveryCondition. Call it before
-// status.observedGeneration is updated, because it uses that field to detect a new generation. digest is the
-// hash of the ConfigSet's ConfigMaps and Secrets, and is empty if there are none or they weren't read.
-func setDeliveryConditions(set *v1.ConfigSet, condition configsync.ConditionReason, digest string, hasFailedBake bool) {
+// setDeliveryConditions sets Reconciling and Stalled from a verdict, and returns the rest of a mistake's grace time.
+// Call it before status.observedGeneration is updated, because it uses that field to detect a new generation. digest is
+// the hash of the ConfigSet's ConfigMaps and Secrets, and is empty if there are none or they weren't read.
+func setDeliveryConditions(set *v1.ConfigSet, v verdict, digest string, now time.Time) (graceLeft time.Duration) {
 	status := &set.Status
+	condition := v.ConditionReason
 	if condition.Reason == "" {
 		status.ObservedDigest = ""
 		status.FirstDigest = ""
 		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionReconciling)
 		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionStalled)
-		return
+		return 0
 	}
+	hasNewSources := status.ObservedDigest != digest
 	status.ObservedDigest = digest
 	// FirstDigest is the first digest that was seen in this generation.
 	if status.ObservedGeneration != set.Generation || status.FirstDigest == "" {
 		status.FirstDigest = digest
+	}
+	if slices.Contains(mistakes, condition.Reason) {
+		if hasNewSources { // They may be the correction, so the grace time begins again.
+			meta.RemoveStatusCondition(&status.Conditions, v1.ConditionStalled)
+		}
+		graceLeft = configsync.StallAfterGrace(&status.Conditions, set.Generation, condition, now)
+		setCondition(set, v1.ConditionReconciling, graceLeft > 0, condition)
+		return graceLeft
 	}
 
 	// A deploy tool trusts a status whose observedGeneration is current, but editing a ConfigMap or Secret
@@ -216,11 +280,12 @@ func setDeliveryConditions(set *v1.ConfigSet, condition configsync.ConditionReas
 	// ConfigExport, unless the content came with a pod template.
 	changedInPlace := digest != status.FirstDigest
 	keysFailed := condition.Reason == v1.ReasonKeysWithdrawn || condition.Reason == v1.ReasonKeysRefused
-	podsFailed := condition.Reason == v1.ReasonContentRejected && hasFailedBake
-	stalled := ((keysFailed || podsFailed) && !changedInPlace) || condition.Reason == v1.ReasonChannelMismatch
+	podsFailed := condition.Reason == v1.ReasonContentRejected && v.hasFailedBake
+	stalled := (keysFailed || podsFailed) && !changedInPlace
 	reconciling := !stalled && !podsRunKeys(condition)
 	setCondition(set, v1.ConditionReconciling, reconciling, condition)
 	setCondition(set, v1.ConditionStalled, stalled, condition)
+	return 0
 }
 
 func setCondition(set *v1.ConfigSet, name string, isTrue bool, reason configsync.ConditionReason) {

@@ -22,10 +22,10 @@ import (
 
 // outage returns the failure of this reconcile if the store was unavailable, and the last verdict may still hold.
 // Otherwise it returns the zero value.
-func (o *observed) outage(next decision, d delivery) configsync.ConditionReason {
+func (o *observed) outage(next decision, readErr error) configsync.ConditionReason {
 	failure := next.ready
-	if d.err != nil {
-		failure = configsync.Explain(d.err)
+	if readErr != nil {
+		failure = configsync.Explain(readErr)
 	}
 	mayHaveNewKeys := o.sentWrite || o.wroteImport || o.set.DeletionTimestamp != nil
 	if failure.Reason != v1.ReasonStoreUnavailable || mayHaveNewKeys {
@@ -35,34 +35,35 @@ func (o *observed) outage(next decision, d delivery) configsync.ConditionReason 
 }
 
 // verdictInOutage returns the exports' verdict if the ConfigSet declares the keys that were last delivered, and no
-// rollout has begun since. Otherwise it returns zero values. It reads only from Kubernetes.
-func (o *observed) verdictInOutage(
-	ctx context.Context, live, cache client.Reader,
-) (verdict configsync.ConditionReason, unusedCopies []string) {
+// rollout has begun since. Otherwise it returns the zero value. It reads only from Kubernetes.
+func (o *observed) verdictInOutage(ctx context.Context, live, cache client.Reader) verdict {
 	if !configsync.WasDelivered(o.set) || o.dataFailure.Reason != "" {
-		return configsync.ConditionReason{}, nil
+		return verdict{}
 	}
-	d := o.readExports(ctx, cache, o.set.Spec.WaitFor)
-	d.channel = new(v1.ConfigChannel)
-	err := live.Get(ctx, client.ObjectKey{Namespace: o.set.Namespace, Name: o.set.Spec.WaitFor}, d.channel)
-	if err != nil || d.err != nil || o.deliveryDigest(d.channel) != o.set.Status.DeliveredDigest {
-		return configsync.ConditionReason{}, nil
+	all, digest := o.readChannels(ctx, live, cache)
+	if digest != o.set.Status.DeliveredDigest {
+		return verdict{}
 	}
-	d.wasDelivered = true
-	d.storeIsDown = true
-	return d.combineExports(), d.unusedCopies()
+	for i, d := range all {
+		all[i].storeIsDown = true
+		all[i].isChanged = d.channel != nil && o.wasChanged(d.channel)
+	}
+	return o.combineChannels(all, configsync.ConditionReason{Reason: v1.ReasonSynced})
 }
 
-// deliveryDigest returns a hash of the declared keys and the channel's last rollout. It doesn't use the generation,
+// deliveryDigest returns a hash of the declared keys and the channels' last rollouts. It doesn't use the generation,
 // which a rollback raises too, as does a git revision in spec.message.
-func (o *observed) deliveryDigest(channel *v1.ConfigChannel) string {
+func (o *observed) deliveryDigest(all []delivery) string {
 	spec := o.set.Spec
 	spec.Message = ""
 	hash := sha256.New()
 	_ = json.NewEncoder(hash).Encode(spec) // A spec always has a JSON form.
-	_, _ = fmt.Fprintln(hash, o.sourceDigest, channel.UID)
-	if r := channel.Status.Rollout; r != nil {
-		_, _ = fmt.Fprintln(hash, r.ID, r.Stable)
+	_, _ = fmt.Fprint(hash, o.sourceDigest, " ")
+	for _, d := range all {
+		if d.channel != nil && d.channel.Status.Rollout != nil {
+			r := d.channel.Status.Rollout
+			_, _ = fmt.Fprintf(hash, "%s\n%d %s\n", d.channel.UID, r.ID, r.Stable)
+		}
 	}
 	return fmt.Sprintf("%x", hash.Sum(nil))
 }

@@ -10,13 +10,11 @@ import (
 
 // RolledOutPrefixes returns the parts of a ConfigSet's prefix that a ConfigChannel of the same store namespace
 // rolls out. A channel with layers rolls out only those sub-prefixes: for the prefix app/ and the layer app/eu/,
-// the result is app/eu/. A channel without layers must contain the whole prefix.
+// the result is app/eu/.
 func RolledOutPrefixes(channel *v1.ConfigChannel, set *v1.ConfigSet) (prefixes []string) {
 	whole := set.Spec.Prefix
-	if len(channel.Spec.Layers) == 0 && strings.HasPrefix(whole, channel.Spec.Prefix) {
-		return []string{whole}
-	}
-	for _, layer := range channel.Spec.Layers {
+	policy := store.ChannelPolicy{Prefix: channel.Spec.Prefix, Layers: channel.Spec.Layers}
+	for _, layer := range policy.Prefixes() {
 		if strings.HasPrefix(whole, layer) {
 			return []string{whole}
 		}

@@ -109,6 +109,8 @@ func describeOrigin(record *v1.ExportDelivery) string {
 		return "This change had been withdrawn before, but it reached the pods untried with a new pod template."
 	case record.Bake.UntilReady && slices.Contains(record.Proven, record.Digest):
 		return "These values have worked before."
+	case record.Bake.UntilReady && record.TemplateHash == "":
+		return "The change went out untried."
 	}
 	return "The change went out untried with a new pod template."
 }

@@ -43,7 +43,7 @@ type ImportStatus struct {
 	// channel is the source's name.
 	Channel string `json:"channel"`
 
-	// state is Current, Behind or Failed while the import follows the source's stable release. It is
+	// state is Current, Overridden, Behind or Failed while the import follows the source's stable release. It is
 	// Trying, Overdue, Accepted or Rejected while the import has a candidate.
 	State ImportState `json:"state"`
 
@@ -66,6 +66,13 @@ type ImportStatus struct {
 	// lastRejection says why the import last rejected a candidate. It stays until the import accepts one.
 	// +optional
 	LastRejection string `json:"lastRejection,omitempty"`
+
+	// overriddenFields names up to 20 fields that the source has changed, and for which a later layer or file has
+	// another value. A sensitive file is named as a whole.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=20
+	OverriddenFields []string `json:"overriddenFields,omitempty"`
 }
 
 // ImportState says how far an import has got. The own channels are the ConfigChannels that roll out its keys.
@@ -74,6 +81,8 @@ type ImportState string
 const (
 	// ImportCurrent means that the own channels have rolled out the source's stable release.
 	ImportCurrent ImportState = "Current"
+	// ImportOverridden means that they have, but their readers get other values for fields that the source changed.
+	ImportOverridden ImportState = "Overridden"
 	// ImportBehind means that they haven't, or that the import can't try the source's candidate now.
 	ImportBehind ImportState = "Behind"
 	// ImportFailed means that the source's files can't be read or stored. The last imported values stay.

@@ -41,10 +41,12 @@ var worstFirst = []string{
 	v1.ReasonDelivering, v1.ReasonBaking, v1.ReasonDelivered,
 }
 
-// affectsVerdict reports whether a ConfigSet needs a reconcile after a change of a ConfigChannel or ConfigExport.
+// affectsVerdict reports whether a ConfigSet needs a reconcile after a change of another resource.
 func affectsVerdict(changed, resource client.Object) bool {
 	set, _ := resource.(*v1.ConfigSet)
 	switch changed := changed.(type) {
+	case *v1.ConfigSet:
+		return len(importsFrom(changed, set, set.Status.Channels)) > 0
 	case *v1.ConfigChannel:
 		return isNamedBy(set, changed) || rollsOutKeysOf(changed, set)
 	case *v1.ConfigExport:
@@ -150,6 +152,7 @@ func (o *observed) readVerdict(ctx context.Context, d *configsync.Driver, s *con
 	}
 	v.digest = digest
 	o.addOtherExports(ctx, d.Cache, &v)
+	v.warn(o.importersLeftBehind(v.channels)...)
 	v.ConditionReason = o.withImportNotes(v.ConditionReason)
 	return v
 }

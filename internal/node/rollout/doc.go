@@ -14,8 +14,8 @@
 //   - An export is a ConfigExport: one reader that reports for all pods of its workloads. It first runs the
 //     candidate in an extra trial pod. Exports that share a workload form an export group, and act as one.
 //   - An importer is a ConfigSet that copies the document into its own keys, and tries it in its own rollouts.
-//     Steps and the tolerance treat it like a program. As with an export, only its own rejection counts against the
-//     candidate. It may ask the rollout to skip it, and then counts as having left.
+//     Steps treat it like a program. As with an export, only its own rejection counts against the candidate, and no
+//     tolerance covers that. It may ask the rollout to skip it, and then counts as having left.
 //   - A canary is a reader that the leader picks by name to try the candidate.
 //   - A bake is the time for which a step's readers must run the candidate without failing.
 //   - A rescue gives the candidate early to readers that fail on the stable release.

@@ -50,11 +50,17 @@ var importerRules = []rule{
 		s.expectReached("configset:shop/s0")
 		s.equal("the cause", s.channel.Attempt.Cause, config.CauseEvidence)
 	}, rejectedByS0},
-	{"the tolerance covers an importer's rejection", func(s *scenario) {
+	{"the tolerance doesn't cover an importer's rejection", func(s *scenario) {
 		s.steps(100)
 		onCandidate(rejects, s.addImporters("kafka", 100)[0])
 		s.finish()
-	}, everyStepPassed + "; the policy tolerated the failure of 1 of 100 readers, such as configset:shop/s0"},
+	}, rejectedByS0},
+	{"it still covers a program's rejection beside importers", func(s *scenario) {
+		s.steps(100)
+		onCandidate(rejects, s.add("kafka", 1)[0])
+		s.addImporters("kafka", 99)
+		s.finish()
+	}, everyStepPassed + "; the policy tolerated the failure of 1 of 100 readers, such as kafka-0"},
 	{"a slow importer never times out", func(s *scenario) {
 		onCandidate(hangs, s.addImporters("kafka", 2)...)
 		s.finish()
@@ -69,15 +75,6 @@ var importerRules = []rule{
 		s.expectCandidateReaders("configset:shop/s1")
 		s.finish()
 	}, everyStepPassed + "; without a verdict from some importers, such as configset:shop/s0"},
-	{"a rejection still counts once the importer is skipped", func(s *scenario) {
-		s.steps(100)
-		importers := s.addImporters("kafka", 100)
-		onCandidate(rejects, importers[0])
-		s.untilBake(1)
-		importers[0].skip("behind")
-		s.tick()
-		s.equal("the failures", s.progress.Failed, 1)
-	}, "step 1: the bake to end"},
 	{"skipped importers are no evidence", func(s *scenario) {
 		s.addImporters("kafka", 1)[0].skip("behind")
 		s.finish()

@@ -174,8 +174,8 @@ func (d *decider) countClass(r *reader, t *tally) {
 		d.addEvidence(r, &t.fromAccepted)
 	case regressed:
 		t.regressed++
-		// Prefer an export: tooManyFailures checks the example, and tolerates no failed export.
-		if t.regressedExample == nil || r.isExport() {
+		// Prefer an export or importer: tooManyFailures checks the example, and tolerates no failure of those.
+		if t.regressedExample == nil || r.isOperator() {
 			t.regressedExample = r
 		}
 	case suspect:

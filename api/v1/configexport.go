@@ -104,7 +104,7 @@ type ConfigExportSpec struct {
 
 	// templateHash gives each pod template its own copy, named NAME-HASH. When the hash changes, that copy gets
 	// the original's content at once, without a trial. Earlier copies keep their content, and are deleted with
-	// the workload's revisions. conclave protect --copy-per-template sets it.
+	// the workload's revisions. conclave protect --post-render sets it.
 	// +optional
 	// +kubebuilder:validation:Pattern=`^[0-9a-f]{10}$`
 	TemplateHash string `json:"templateHash,omitempty"`

@@ -11,7 +11,7 @@ spec:
     - {name: release-name, title: "Helm release; the default is the Application's name"}
     - {name: values-files, title: Values files, collectionType: array}
     - {name: values, title: "Values as YAML, which override the files"}
-    - {name: copy-per-template, title: Start each new pod template on its own configuration, itemType: boolean}
+    - {name: copy-per-template, title: Start each new pod template on its own configuration, itemType: boolean, string: "true"}
     - {name: bake, title: Duration of each rollout step}
     - {name: policy, title: File with fields of the ConfigChannel's spec}
     - {name: skip, title: Comma-separated ConfigMaps to leave unprotected}

@@ -91,7 +91,7 @@ func TestProtectCheckPatched(t *testing.T) {
 	g, chart := protectFixture(t)
 	const flags, check = "protect --raftcluster cfg --name web -n shop ", "protect --check out --patched"
 	g.want(flags+"--out out", chart, exitOK, "")
-	patched := g.want(flags+"--post-render", chart, exitOK, "").out
+	patched := g.want(flags+"--post-render --copy-per-template=false", chart, exitOK, "").out
 	g.want(check, patched, exitOK, "have the patch")
 	g.want(check, chart, exitFailure, "Deployment/web refers to web instead of web-live")
 	g.want(check, "", exitFailure, "isn't among the manifests")
@@ -106,6 +106,11 @@ func TestProtectPostRenderFlags(t *testing.T) {
 	g.want(render+"--policy policy.yaml --bake 10s", chart, exitOK,
 		"  bake: 10s\n  retention: {whenDeleted: Delete}\n  retries: 0\n---")
 	g.wantInFile("report", "Deployment/web: protected with a trial")
+	for flag, want := range map[string]bool{"": true, "--copy-per-template": true, "--copy-per-template=false": false} {
+		if got := strings.Contains(g.want(render+flag, chart, exitOK, "").out, "templateHash"); got != want {
+			t.Errorf("with %q, the output has a templateHash: %t, want %t", flag, got, want)
+		}
+	}
 
 	g.save("policy.yaml", "prefix: other/\n")
 	for flags, want := range map[string]string{

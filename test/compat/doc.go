@@ -10,8 +10,8 @@
 //	testdata/followers  the file of conclave log --follow --state, with its store
 //	testdata/exports    the status of a ConfigExport at each step of a rollout
 //	testdata/protect    the folder of conclave protect, with the manifests that it was generated for
-//	testdata/postrender the output of conclave protect --post-render, with its input
-//	testdata/templates  the same with --copy-per-template
+//	testdata/postrender the output of conclave protect --post-render with one copy, and its input
+//	testdata/templates  the same with a copy for each template
 //	testdata/surface    the latest release's documented names, one fact a line
 //
 // make test checks the surface and the fixtures of the latest release. make ci also checks the older fixtures.

@@ -56,7 +56,7 @@ func TestProtectChecksReleasedFolder(t *testing.T) {
 // Helm runs the post-renderer in every upgrade. A changed workload would restart its pods, and Helm would delete
 // a resource that is missing or renamed. So only Conclave's resources may change, and only by gaining fields.
 func TestPostRenderKeepsReleasedResources(t *testing.T) {
-	checkPostRender(t, "postrender", tier.CI)
+	checkPostRender(t, "postrender", tier.CI, "--copy-per-template=false")
 }
 
 // A changed hash of the pod template would also give each workload a new copy, which skips its trial.

@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// With --copy-per-template, each workload has its own export of a ConfigMap, and the copy's name ends in a hash of
+// With Settings.CopyPerTemplate, each workload has its own export of a ConfigMap, and the copy's name ends in a hash of
 // the workload's pod spec. So a new template never reads the copy of an old one, and doesn't affect other workloads.
 // The export's own name has no such hash, so a tool that doesn't prune leaves no exports behind.
 

@@ -117,7 +117,8 @@ func (f pluginFixture) checkArgoParameters() {
 	}{
 		{"PARAM_VALUES_FILES_0=../prod.yaml;PARAM_VALUES_FILES_1=../a b.yaml", "spaced web shop", false},
 		{"PARAM_VALUES_FILES_0=../prod.yaml;PARAM_VALUES=mode: $(id);PARAM_RELEASE_NAME=old", "$(id) old shop", false},
-		{"PARAM_COPY_PER_TEMPLATE=true", "templateHash: ", false},
+		{"PARAM_BAKE=5m", "templateHash: ", false},
+		{"PARAM_COPY_PER_TEMPLATE=false", "copyOf: \"files\"\n  source:", false},
 		{"PARAM_POLICY=../slow.yaml", "bake: 1h", false},
 		{"PARAM_BAKE=7m;ARGOCD_APP_NAMESPACE=", "bake: 7m", false},
 		{"PARAM_REMOVE_CHECKSUM=checksum/config", "template: {metadata: {},", false},

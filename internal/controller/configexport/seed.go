@@ -318,9 +318,10 @@ func (o *observed) hasHadContent() bool {
 	return o.export.Status.Digest != "" || o.export.Status.AdoptsCopy
 }
 
-// followsDelivery reports whether an export has had content, and a ConfigSet of its channel was once Delivered.
+// followsDelivery reports whether a seed replaces other content, and a ConfigSet of its channel was once Delivered. A
+// new export's seed does if its workload is older, as after a rename of the original.
 func (r *reconciler) followsDelivery(ctx context.Context, o *observed) (bool, error) {
-	if !o.hasHadContent() {
+	if !o.hasHadContent() && !o.hasOlderWorkload() {
 		return false, nil
 	}
 	if len(o.lastDelivery().Proven) > 0 {
@@ -331,8 +332,16 @@ func (r *reconciler) followsDelivery(ctx context.Context, o *observed) (bool, er
 		return false, fmt.Errorf("list the ConfigSets: %w", err)
 	}
 	return slices.ContainsFunc(sets.Items, func(set v1.ConfigSet) bool {
-		return set.Spec.WaitFor == o.export.Spec.Source.Channel && set.Status.EverDelivered
+		channel := o.export.Spec.Source.Channel
+		isSource := func(c v1.ChannelOfKeys) bool { return c.Name == channel }
+		return set.Status.EverDelivered && (set.Spec.WaitFor == channel || slices.ContainsFunc(set.Status.Channels, isSource))
 	}), nil
+}
+
+// hasOlderWorkload reports whether a workload comes from an earlier deploy than the export.
+func (o *observed) hasOlderWorkload() bool {
+	isOlder := func(name v1.Workload) bool { return o.predatesExport(o.workloads[name].object) }
+	return slices.ContainsFunc(o.existingWorkloads(), isOlder)
 }
 
 // recordSeed completes the status of a delivery that has the seed's digest and restarts.
@@ -344,13 +353,12 @@ func (o *observed) recordSeed(d *delivery, followsDelivery, leavesEdit bool) {
 	if o.targetIsSecret() {
 		status.SecretName = o.export.Name
 	}
-	isOlder := func(name v1.Workload) bool { return o.predatesExport(o.workloads[name].object) }
 	verdict.RecordSeed(status.Delivery, verdict.Seed{
 		Digest:           status.Digest,
 		PodsMayDiffer:    len(d.toRestart) > 0 || leavesEdit || o.mayRunThirdCopy(),
 		IsFirst:          !o.hasHadContent(),
 		FollowsDelivery:  followsDelivery && status.Digest != o.export.Status.Digest,
-		HasOlderWorkload: slices.ContainsFunc(o.existingWorkloads(), isOlder),
+		HasOlderWorkload: o.hasOlderWorkload(),
 	})
 	old := &o.export.Status
 	hasNewContent := old.Digest != "" && old.Digest != status.Digest

@@ -66,7 +66,7 @@ func TestCopyPerTemplateBakesOnlyConfiguration(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "web.yaml")
 		must(t, os.WriteFile(path, fmt.Appendf(nil, pairManifests, mode, image), 0o600))
 		protected, err := exec.CommandContext(t.Context(), conclave, "protect", path,
-			"--post-render", "--copy-per-template", "--raftcluster", s.home+"/cfg", "--name", "web", "--bake", "1h").Output()
+			"--post-render", "--raftcluster", s.home+"/cfg", "--name", "web", "--bake", "1h").Output()
 		must(t, err)
 		must(t, os.WriteFile(path, protected, 0o600))
 		objects := s.applyFile(path)

@@ -138,7 +138,7 @@ func (h *helmFixture) upgrade(configMaps string, flags ...string) error {
 }
 
 func (h *helmFixture) postRenderer() []string {
-	args := []string{"--raftcluster=" + h.store + "/cfg", "--name=web", "--bake=10s"}
+	args := []string{"--raftcluster=" + h.store + "/cfg", "--name=web", "--bake=10s", "--copy-per-template=false"}
 	if h.major == 3 {
 		args = slices.Insert(args, 0, "protect", "--post-render")
 	}

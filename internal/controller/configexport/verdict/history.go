@@ -50,7 +50,7 @@ type Seed struct {
 	PodsMayDiffer bool
 	// IsFirst is set if the export had no content before.
 	IsFirst bool
-	// FollowsDelivery is set if the export had other content before, and its ConfigSet was once Delivered.
+	// FollowsDelivery is set if the workloads had other content before, and the ConfigSet was once Delivered.
 	FollowsDelivery bool
 	// HasOlderWorkload is set if a workload existed before the export.
 	HasOlderWorkload bool
@@ -63,7 +63,7 @@ func RecordSeed(record *v1.ExportDelivery, seed Seed) {
 	case isFirstInstall(record, seed):
 		// A new application's pods may crash until their database runs, and that must not fail the install.
 		record.Bake = nil
-	case seed.IsFirst, isProven(record, seed.Digest):
+	case seed.IsFirst && !seed.FollowsDelivery, isProven(record, seed.Digest):
 		record.Bake = &v1.ExportBake{Digest: seed.Digest, UntilReady: true}
 	default:
 		needsWholeBake = true

@@ -39,7 +39,8 @@ ConfigMaps. NAMESPACE applies to a ConfigSet only if its manifest names none.
 
 Every JSON, YAML, TOML, properties and dotenv file must parse, and every value must satisfy
 the store's schemas. A ConfigSet's spec.schemas replace the stored schemas of their prefixes.
-A ConfigSet, ConfigChannel or ConfigExport must have no unknown field.
+A ConfigSet, ConfigChannel or ConfigExport must have no unknown field, and the folders, files and
+channels that it names must match the input's other resources.
 check needs only the read permission, on the prefixes that it checks and on the files of
 spec.imports. It doesn't check quotas or the permission to write.
 
@@ -131,6 +132,7 @@ func runCheck(ctx context.Context, env *command.Env, opts *checkOptions) error {
 	if err != nil {
 		return err
 	}
+	input.checkNames(opts.namespace)
 	r := &checkRun{env: env, opts: opts, input: input}
 	if !opts.syntaxOnly {
 		if r.client, err = env.Open(); err != nil {

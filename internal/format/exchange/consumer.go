@@ -14,6 +14,14 @@ type Consumer struct {
 	// Layers are the folders that it merges, the base first, such as base/ and prod/. A resource that reads only
 	// one prefix has none.
 	Layers []string
+	// Prefix is a ConfigChannel's spec.prefix, or an export's source.prefix.
+	Prefix string
+	// Channel is a ConfigChannel's spec.after, or an export's source.channel.
+	Channel string
+	// Files are an export's source.keys.
+	Files []string
+	// MayLackKeys is set if an export's source needn't match the current keys: it is a copy, a fallback or a release.
+	MayLackKeys bool
 	// Err is the first mistake in the manifest.
 	Err error
 }
@@ -27,11 +35,13 @@ func (o *kubeObject) isConsumer() bool {
 // readConsumer reads a ConfigChannel, which has spec.layers, or a ConfigExport, which has spec.source.
 func readConsumer(o *kubeObject) Consumer {
 	var spec struct {
-		Namespace string
-		Layers    []string
-		Source    struct {
-			Namespace, Prefix string
-			Overlays          []string
+		Namespace, Prefix, After string
+		Layers                   []string
+		CopyOf                   string `yaml:"copyOf"`
+		Fallback                 bool
+		Source                   struct {
+			Namespace, Prefix, Channel, Release string
+			Overlays, Keys                      []string
 		}
 	}
 	consumer := Consumer{Kind: o.Kind, Name: cmp.Or(o.Metadata.Name, o.Metadata.GenerateName), Err: o.checkResource()}
@@ -39,6 +49,10 @@ func readConsumer(o *kubeObject) Consumer {
 		consumer.Err = fmt.Errorf("spec: %w", redactYAMLError(err))
 	}
 	consumer.Namespace = cmp.Or(spec.Namespace, spec.Source.Namespace, o.Metadata.Namespace)
+	consumer.Prefix = cmp.Or(spec.Prefix, spec.Source.Prefix)
+	consumer.Channel = cmp.Or(spec.After, spec.Source.Channel)
+	consumer.Files = spec.Source.Keys
+	consumer.MayLackKeys = spec.CopyOf != "" || spec.Fallback || spec.Source.Release != ""
 	layers := spec.Layers
 	if len(spec.Source.Overlays) > 0 {
 		layers = append([]string{spec.Source.Prefix}, spec.Source.Overlays...)

@@ -292,8 +292,8 @@ spec:
             properties:
               awaited:
                 description: |-
-                  awaited is set if the ConfigSets under the prefix name this ConfigChannel in waitFor.
-                  Argo CD's health script then leaves it to those ConfigSets to report a change's outcome.
+                  awaited is set if a ConfigSet of this Kubernetes namespace writes keys of this channel.
+                  Argo CD's health script then leaves it to the ConfigSet to report a change's outcome.
                 type: boolean
               caughtUpClusterID:
                 description: |-

@@ -46,7 +46,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: ConfigExport copies a prefix to a ConfigMap or Secret of the
-          same name. By default, deleting it deletes that copy.
+          same name. By default, that copy outlives it.
         properties:
           apiVersion:
             description: |-
@@ -178,12 +178,12 @@ spec:
                     description: |-
                       ownedByWorkloads makes the workloads in spec.restart the copy's owners. The copy then outlives the
                       ConfigExport, and Kubernetes deletes it once the ConfigExport and all of those workloads are gone.
-                      Until a workload exists, whenDeleted applies.
+                      Until a workload exists, the copy is deleted with the ConfigExport, unless whenDeleted is Retain.
                     type: boolean
                   whenDeleted:
                     description: |-
-                      whenDeleted Retain gives the copy the label conclave.dev/adopt in place of an owner
-                      reference. The default is Delete. A copy that was once retained or adopted outlives the ConfigExport.
+                      whenDeleted Retain, the default, gives the copy the label conclave.dev/adopt in place of an owner reference.
+                      Delete deletes the copy with the ConfigExport, unless it was once retained or adopted.
                     enum:
                     - Retain
                     - Delete
@@ -222,7 +222,7 @@ spec:
                   keys:
                     description: |-
                       keys are files, relative to each layer, whose content is exported. Later ones
-                      win. A missing one is skipped, unless it was exported before.
+                      win. Each must exist in some layer.
                     items:
                       maxLength: 512
                       minLength: 1
@@ -240,7 +240,7 @@ spec:
                     type: string
                   overlays:
                     description: overlays are prefixes to merge over prefix. Later
-                      ones win.
+                      ones win. Each must have a key.
                     items:
                       maxLength: 511
                       type: string
@@ -296,7 +296,7 @@ spec:
                 description: |-
                   templateHash gives each pod template its own copy, named NAME-HASH. When the hash changes, that copy gets
                   the original's content at once, without a trial. Earlier copies keep their content, and are deleted with
-                  the workload's revisions. conclave protect --copy-per-template sets it.
+                  the workload's revisions. conclave protect --post-render sets it.
                 pattern: ^[0-9a-f]{10}$
                 type: string
             required:

@@ -11,8 +11,6 @@ spec:
   # For a RaftCluster elsewhere, add its namespace here, and this one to its spec.configFrom.
   cluster: {name: cfg}
   prefix: app/
-  # With configchannel.yaml, this makes deploy tools wait for the rollout's verdict:
-  # waitFor: live
   data:
     greeting: hello
     db-pool.json: '{"size": 8}'

@@ -147,6 +147,20 @@ func TestArgoCDHealthOfKeysThatChangedInPlace(t *testing.T) {
 	}
 }
 
+func TestArgoCDHealthOfStalledExport(t *testing.T) {
+	for stalled, want := range map[metav1.ConditionStatus]string{"False": "Progressing", "True": "Degraded"} {
+		export := v1.ConfigExport{TypeMeta: metav1.TypeMeta{Kind: v1.KindConfigExport}}
+		export.Generation, export.Status.ObservedGeneration = 1, 1
+		export.Status.Conditions = []metav1.Condition{
+			{Type: v1.ConditionReady, Status: metav1.ConditionFalse, Reason: v1.ReasonSourceEmpty},
+			{Type: v1.ConditionStalled, Status: stalled, Reason: v1.ReasonSourceEmpty},
+		}
+		if got := argoHealth(t, v1.KindConfigExport, export); got != want {
+			t.Errorf("with Stalled %s: got %s, want %s", stalled, got, want)
+		}
+	}
+}
+
 func TestArgoCDHealthOfAnAwaitedChannel(t *testing.T) {
 	for reason, want := range map[string]string{
 		v1.ReasonWithdrawn: "Healthy", v1.ReasonUndone: "Healthy",

@@ -112,7 +112,7 @@ var controlPlane = Rules{
 	},
 	"internal/controller/configsync": configControllerRule,
 	"internal/controller/configset": {
-		May:   slices.Concat(configControllerRule.May,
+		May: slices.Concat(configControllerRule.May,
 			[]string{"./internal/controller/retry", "./internal/trialrule", "./internal/format/filepatch"}),
 		Never: configControllerRule.Never,
 	},

@@ -5,7 +5,6 @@ metadata: {name: web}
 spec:
   cluster: {name: cfg}
   prefix: web/
-  waitFor: web # Deploy tools wait for this ConfigChannel's verdict.
   dataFrom:
   - {configMapName: web-base, prefix: base/}
   - {configMapName: web-prod, prefix: prod/}

@@ -9,15 +9,16 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-func TestSyncedNamesEmptyOverlays(t *testing.T) {
+func TestSyncedNamesEmptyLayersOfChannel(t *testing.T) {
 	export := new(v1.ConfigExport)
-	export.Name, export.Spec.Source.Overlays = "app", []string{"prod/", "eu/"}
+	export.Name = "app"
 	for want, keys := range map[string][]int{
 		`ConfigMap app is current.`:                                      {1, 1, 1},
 		`ConfigMap app is current. The overlays ["prod/"] have no keys.`: {1, 0, 1},
 	} {
 		d := decideAlone(&observed{
-			export: export, stable: readResult{content: content{files: files{"a": "b"}, keyCounts: keys}},
+			export: export, stable: readResult{content: content{files: files{"a": "b"}, keyCounts: keys,
+				channelLayers: []string{"base/", "prod/", "eu/"}}},
 		}).
 			delivery
 		if d.ready.Reason != v1.ReasonSynced || d.ready.Message != want {

@@ -60,7 +60,7 @@ func newDeployFacts() deployFacts {
 }
 
 // endSeeding ends mayBeSeeded for the copies that the operator has been able to fill. A new export's first value
-// needs no bake.
+// needs no bake, unless checkNewValue has seen a rename.
 func (r *deployRun) endSeeding() {
 	retryIsPending := r.now.Sub(r.lastRefusal) < deployPeriod
 	for i := range r.workloads {
@@ -272,7 +272,10 @@ func (r *deployRun) checkNewValue(configMap *corev1.ConfigMap) {
 	hasNoOtherSource := isMissing && r.store.stableKeys().valueFor(original) == ""
 	export := r.objects["ConfigExport/"+configMap.Labels[v1.LabelExport]]
 	isInstall := isMissing && !r.hasHadValue[export.GetUID()]
-	r.recordFill(export, value, isInstall)
+	if isRename := isInstall && !slices.Contains(r.isInstalled[:len(r.workloads)], false); isRename {
+		r.hasHadValue[export.GetUID()] = true // The new export's first value needs a bake.
+	}
+	r.recordFill(export, value, isInstall && !r.hasHadValue[export.GetUID()])
 	// A first release has had no rollout, so it replaces an undamaged copy only after a trial.
 	needsTrial := r.store.isAtFirstRelease && !isMissing && r.valueIn(name) != editedValue
 	switch {

@@ -3,6 +3,7 @@ package configset
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -41,7 +42,12 @@ func TestDeliveryConditionFollowsChannel(t *testing.T) {
 		{"a stale status", "completed", "Delivering", func(d *delivery) { d.inStable, d.channelSawKeys = true, false }},
 		{"a failed read", "withdrawn", "Delivering", func(d *delivery) { d.err = errors.New("timeout") }},
 		{"no channel", "", "ChannelMissing", func(d *delivery) { d.channel = nil }},
-		{"a narrower prefix", "", "ChannelMismatch", func(d *delivery) { d.channel.Spec.Prefix = "app/db/x/" }},
+		{"a narrower prefix", "running", "Delivering", func(d *delivery) { d.channel.Spec.Prefix = "app/db/x/" }},
+		{"another prefix", "", "ChannelMismatch", func(d *delivery) { d.channel.Spec.Prefix = "app/web/" }},
+		{"a misspelled spec.after", "completed", "DeliveryBlocked", func(d *delivery) {
+			d.inCandidate = false
+			d.channel.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: v1.ReasonAfterInvalid}}
+		}},
 		{"another cluster", "", "ChannelMismatch", func(d *delivery) { d.channel.Spec.Cluster.Name = "other" }},
 		{"another namespace", "", "ChannelMismatch", func(d *delivery) { d.channel.Spec.Namespace = "other" }},
 	} {
@@ -97,14 +103,15 @@ func TestOnlyAGenerationsFirstContentStalls(t *testing.T) {
 		{2, "c", "KeysWithdrawn", "Reconciling"},
 		{2, "d", "KeysRefused", "Reconciling"},
 		{3, "d", "KeysRefused", "Stalled"},
-		{3, "e", "ChannelMismatch", "Stalled"},
+		{3, "e", "ChannelMismatch", "Reconciling"}, // Its grace time has begun.
 		{4, "e", "", ""},
 		{5, "e", "ContentRejected", "Reconciling"},
 		{6, "e", "ContentRejected", "Stalled"}, // A bake has failed.
 		{7, "f", "Baking", ""},
 	} {
 		set.Generation = pass.generation
-		setDeliveryConditions(set, configsync.ConditionReason{Reason: pass.reason}, pass.digest, pass.generation == 6)
+		v := verdict{ConditionReason: configsync.ConditionReason{Reason: pass.reason}, hasFailedBake: pass.generation == 6}
+		setDeliveryConditions(set, v, pass.digest, time.Now())
 		set.Status.ObservedGeneration = pass.generation
 		for _, name := range []string{v1.ConditionReconciling, v1.ConditionStalled} {
 			if got := meta.IsStatusConditionTrue(set.Status.Conditions, name); got != (name == pass.want) {
@@ -134,6 +141,36 @@ func TestAWithdrawalNamesTheFailedPod(t *testing.T) {
 			got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d).Message
 			if got != opening+c.want+"ConfigChannel live: It has no status yet." {
 				t.Errorf("%+v: got %q", c, got)
+			}
+		}
+	}
+}
+
+func TestMistakeStallsAfterGrace(t *testing.T) {
+	set := new(v1.ConfigSet)
+	for _, pass := range []struct {
+		second, generation   int64
+		digest, reason, want string
+	}{
+		{0, 1, "a", "Delivering", "Reconciling"},
+		{100, 1, "a", "ChannelMissing", "Reconciling"},
+		{135, 1, "a", "ChannelMissing", "Reconciling"},
+		{140, 1, "a", "ChannelMissing", "Stalled"},
+		{141, 1, "a", "ChannelMissing", "Stalled"},
+		{142, 2, "a", "ChannelMissing", "Reconciling"},
+		{180, 2, "a", "ImportMissing", "Reconciling"},
+		{220, 2, "a", "ImportMissing", "Stalled"},
+		{221, 2, "b", "ImportMissing", "Reconciling"},
+		{261, 2, "b", "ImportMissing", "Stalled"},
+		{262, 2, "b", "Delivered", ""},
+	} {
+		set.Generation = pass.generation
+		v := verdict{ConditionReason: configsync.ConditionReason{Reason: pass.reason}}
+		setDeliveryConditions(set, v, pass.digest, time.Unix(1e9+pass.second, 0))
+		set.Status.ObservedGeneration = pass.generation
+		for _, name := range []string{v1.ConditionReconciling, v1.ConditionStalled} {
+			if got := meta.IsStatusConditionTrue(set.Status.Conditions, name); got != (name == pass.want) {
+				t.Errorf("second %d: %s is %t, want only %q", pass.second, name, got, pass.want)
 			}
 		}
 	}

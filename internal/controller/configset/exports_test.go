@@ -3,11 +3,10 @@ package configset
 import (
 	"strings"
 	"testing"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
@@ -80,9 +79,28 @@ func TestDeliveryConditionNeedsRecords(t *testing.T) {
 			e.Status.Delivery.Release = "v1"
 			d.storeIsDown = true
 		}},
-		{"no rollout", "Delivered", "no spec.rollout, and Deployment web", func(e *export, _ *delivery) {
+		{"no rollout, and old pods", "Delivering", "ConfigExport web: ", func(e *export, _ *delivery) {
 			e.Spec.Rollout = nil
 			e.Status.Delivery.State = v1.DeliveryUpdating
+		}},
+		{"no rollout, and new pods", "Delivered", "", func(e *export, _ *delivery) { e.Spec.Rollout = nil }},
+		{"a later wave", "Baking", "ConfigExport web: ", func(e *export, _ *delivery) {
+			e.Annotations = map[string]string{configsync.SyncWaveAnnotation: "1"}
+			e.Status.Delivery.State = v1.DeliveryFailed
+			e.Status.Conditions = append(e.Status.Conditions, metav1.Condition{Type: v1.ConditionStalled})
+		}},
+		{"the same wave", "ContentRejected", "ConfigExport web: ", func(e *export, d *delivery) {
+			e.Annotations = map[string]string{configsync.SyncWaveAnnotation: "1"}
+			e.Status.Delivery.State = v1.DeliveryFailed
+			d.wave = 1
+		}},
+		{"a mistake", "DeliveryBlocked", "ConfigExport web: a typo", func(e *export, d *delivery) {
+			e.Status.Conditions = append(e.Status.Conditions, metav1.Condition{Type: v1.ConditionStalled, Message: "a typo"})
+			d.inStable = false
+		}},
+		{"a corrected mistake", "Delivering", "hasn't read", func(e *export, _ *delivery) {
+			e.Status.Conditions = append(e.Status.Conditions, metav1.Condition{Type: v1.ConditionStalled})
+			e.Generation++
 		}},
 		{"a first install crashes", "Delivering", "the cause", func(e *export, d *delivery) {
 			e.Status.Delivery.State = v1.DeliveryFailed
@@ -128,18 +146,14 @@ func TestVerdictFollowsTemplateOfOriginal(t *testing.T) {
 	})
 	channel := &v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Name: "live"}}
 	channel.Status.Stable = "v2"
-	o.set.Status.DeliveredDigest = o.deliveryDigest(channel)
-	scheme := runtime.NewScheme()
-	if err := v1.AddToScheme(scheme); err != nil {
-		t.Fatal(err)
-	}
-	kube := fake.NewClientBuilder().WithScheme(scheme).WithObjects(channel, deliveredExport()).Build()
+	o.set.Status.DeliveredDigest = o.deliveryDigest([]delivery{{channel: channel}})
+	kube := fakeKube(t, channel, deliveredExport())
 	if got := o.readExports(t.Context(), kube, "live").exports; len(got) > 0 {
 		t.Errorf("without the original: got the exports %v, want none", got)
 	}
 	for hash, want := range map[string]string{"a": "Delivered", "b": "Delivering"} {
 		o.sourceAnnotations["files"] = map[string]string{v1.AnnotationTemplatePrefix + "web": hash}
-		if got, _ := o.verdictInOutage(t.Context(), kube, kube); got.Reason != want {
+		if got := o.verdictInOutage(t.Context(), kube, kube); got.Reason != want {
 			t.Errorf("template %s: verdictInOutage = %s, want %s", hash, got.Reason, want)
 		}
 	}
@@ -250,7 +264,6 @@ func TestDeliveryConditionNamesStuckPodOnce(t *testing.T) {
 			{v1.DeliveryUpdating, false, v1.ReasonDelivering},
 			{v1.DeliveryUpdating, true, v1.ReasonDelivering},
 			{v1.DeliveryFailed, true, v1.ReasonContentRejected},
-			{v1.DeliveryComplete, true, v1.ReasonDelivered},
 		} {
 			export := deliveredExport()
 			export.Status.Delivery.State = c.state
@@ -279,18 +292,6 @@ func TestLongVerdictNamesStuckPod(t *testing.T) {
 	got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, stableDelivery(export))
 	if !strings.Contains(got.Message, pod.String()) {
 		t.Errorf("deliveryCondition = %+v, want %q", got, pod)
-	}
-}
-
-func TestStuckPodGivesNoVerdictWithoutWaitFor(t *testing.T) {
-	pod := trialrule.StuckPod{Workload: "StatefulSet db", Namespace: "shop", Name: "db-0"}
-	export := deliveredExport()
-	export.Status.Conditions[0].Message = pod.String()
-	set := new(v1.ConfigSet)
-
-	got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, stableDelivery(export))
-	if got != (configsync.ConditionReason{}) {
-		t.Errorf("deliveryCondition = %+v, want the zero value", got)
 	}
 }
 
@@ -329,7 +330,7 @@ func TestFailedBakeStallsOnlyWithFailure(t *testing.T) {
 		export.Status.Delivery.Bake = &v1.ExportBake{Failure: failure}
 		d := stableDelivery(export)
 		set := new(v1.ConfigSet)
-		setDeliveryConditions(set, d.combineExports(), "", d.hasFailedBake())
+		setDeliveryConditions(set, verdict{ConditionReason: d.combineExports(), hasFailedBake: d.hasFailedBake()}, "", time.Now())
 		for _, got := range set.Status.Conditions {
 			if got.Reason != v1.ReasonContentRejected || (got.Status == metav1.ConditionTrue) != (got.Type == want) {
 				t.Errorf("with the failure %q: got %+v, want ContentRejected, and only %s True", failure, got, want)

@@ -198,7 +198,7 @@ func TestAfterReportsMistakes(t *testing.T) {
 	e.prod = e.await(e.environment("prod", "after: preview"), "Synced", "preview")
 	set := e.push("base/a: two, staging/s: one, prod/p: one")
 	e.await(e.prod, "AfterInvalid", "preview", "doesn't have")
-	e.await(set, "Delivering", "preview")
+	e.await(set, "DeliveryBlocked", "preview")
 
 	e.apply(e.pay, e.manifest("ConfigChannel", "other", "prefix: other/"))
 	e.await(e.environment("prod", "after: other"), "AfterInvalid", "shares no layer")

@@ -60,7 +60,7 @@ func TestChannelWithLayers(t *testing.T) {
 	s.await(set, "Delivered")
 
 	s.await(s.channel(s.pay, "layers: [app/base/, app/eu/, app/prod/]"), "StoreRefused", "can't add the layer")
-	s.await(set, "Delivering", "can't add the layer")
+	s.await(set, "DeliveryBlocked", "can't add the layer")
 	// A dropped layer needs a rollout, although no key has changed.
 	live = s.channel(s.pay, "layers: [app/prod/]")
 	eventually(t, "running", func() string { return s.field(live, "status.rollout.state") })

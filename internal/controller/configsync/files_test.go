@@ -111,7 +111,9 @@ func TestExportOfFiles(t *testing.T) {
 	env := s.await(s.export(s.pay, "env", settings+", separator: __}, format: Env, names: Keep"),
 		"SourceEmpty", "app.json")
 	s.put(s.pay, "base/app.json", `{"Db": {"Pool": 8, /* local */ "Host": "dev"}}`)
-	s.await(env, "Synced", "No layer has", "app.Production.json")
+	s.await(env, "SourceEmpty", `The overlays ["prod/"] have no keys`)
+	s.put(s.pay, "prod/other.json", "{}")
+	s.await(env, "SourceEmpty", "No layer has", "app.Production.json")
 	s.put(s.pay, "prod/app.Production.json", `{"Db": {"Pool": 32}}`)
 	s.awaitData(env, "map[Db__Host:dev Db__Pool:32]")
 	s.awaitData(s.export(s.pay, "toml", settings+"}, format: TOML"), "config.toml:[Db]\nPool = 32\n")

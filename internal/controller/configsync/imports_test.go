@@ -60,12 +60,15 @@ func TestImportRefusesBadInput(t *testing.T) {
 	s.await(s.set(s.shop, "cart", "prefix: cart/, "+s.importing("kafka", "kafka.yaml")), "Synced")
 	s.await(s.set(s.shop, "cart", misspelled), "ImportMissing", s.pay+"/kafak has no value yet")
 	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1")
-	eventually(t, "[cart=leaving/]", s.importers)
+	eventually(t, "[cart=applying/failed]", s.importers)
+	s.await(s.shareMode("v1"), "Delivered", "The importers [\""+s.shop+"/cart")
 
 	s.ownChannel(s.shop, "cart", fastPolicy)
 	withoutPrefix := strings.Replace(s.importing("kafka", "kafka.yaml"), ", prefix: base/", "", 1)
-	s.await(s.set(s.shop, "cart", "prefix: cart/, data: {prod/x: '1'}, "+withoutPrefix), "Synced", "are in no layer")
+	s.await(s.set(s.shop, "cart", "prefix: cart/, data: {prod/x: '1'}, "+withoutPrefix), "ImportMissing", "are in no layer")
+	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1")
 	s.await(s.set(s.shop, "cart", "prefix: cart/, data: {x: '1'}"), "Synced")
+	eventually(t, "[cart=leaving/]", s.importers)
 	s.awaitKeys(s.shop, "cart/x=1")
 
 	// A rename succeeds without its source.
@@ -217,4 +220,27 @@ func TestImportCanSatisfyANewSchema(t *testing.T) {
 	s.set(s.pay, "other", "prefix: kafka2/, data: {prod/kafka.yaml: '{mode: v1, tls: a, port: 1}'}")
 	s.await(s.apply(s.pay, s.manifest("ConfigChannel", "other", "prefix: kafka2/, layers: [kafka2/prod/]")), "Synced")
 	s.awaitImport(s.await(requiring("other", "port"), "Synced"), "channel:other", "state:Current")
+}
+
+func TestImporterOverridesChangedField(t *testing.T) {
+	tier.Long(t)
+	s := newImportFixture(t)
+	cart := s.service(s.shop, "cart", "prod/kafka.yaml: 'acks: all'")
+	s.await(s.ownChannel(s.shop, "cart", fastPolicy), "Synced")
+	s.runProgram(s.shop, "cart", func(string) {})
+	eventually(t, "[cart=accepted/current]", s.importers)
+
+	// The source changes the overridden field, and then another.
+	for _, mode := range []string{"v1", "v2"} {
+		source := s.share("prod/kafka.yaml: '{mode: " + mode + ", acks: one}'")
+		s.wait("kafka", 0, `The importers ["`+s.shop+`/cart"] override a changed field`)
+		s.awaitImport(cart, "release:"+s.sourceRollout().Release, "state:Overridden", "[cart/base/kafka.yaml /acks]")
+		eventually(t, "[cart=applying/behind]", s.importers)
+		s.await(source, "Delivered")
+	}
+
+	// An override of a field that the source hasn't changed since is the team's choice.
+	s.await(s.service(s.shop, "cart", "prod/kafka.yaml: 'mode: own'"), "Delivered")
+	s.awaitImport(cart, "state:Current")
+	eventually(t, "[cart=accepted/current]", s.importers)
 }

@@ -74,17 +74,21 @@ func TestRequestsOfConfigSetWithoutImports(t *testing.T) {
 	s.operate(slow, false)
 	reconcileSet := s.takeOver(access.ConfigSets)
 	reconcileChannel := s.takeOver(access.ConfigChannels)
-	s.set(s.shop, "cart", "prefix: cart/, data: {prod/x: '1'}")
+	set := s.set(s.shop, "cart", "prefix: cart/, data: {prod/x: '1'}")
 	reconcileSet("cart")
 	s.apply(s.shop, s.manifest("ConfigChannel", "live", "prefix: cart/, layers: [cart/prod/]"))
 	reconcileChannel("live")
+	eventually(t, "Delivered", func() string {
+		reconcileSet("cart")
+		return s.field(set, "status.conditions")
+	})
 
 	setReads := s.readsOf(access.ConfigSets, "cart")
 	channelReads := s.readsOf(access.ConfigChannels, "live")
 	for _, c := range []struct{ name, fields, want string }{
-		{"at rest", "data: {prod/x: '1'}", "[POST can-i GET keys], reads: 1 and 0, writes: 0"},
+		{"at rest", "data: {prod/x: '1'}", "[POST can-i GET keys GET diff], reads: 1 and 1, writes: 0"},
 		{"with waitFor", "data: {prod/x: '1'}, waitFor: live", "[POST can-i GET keys GET diff], reads: 1 and 1, writes: 1"},
-		{"for a change", "data: {prod/x: '2'}", "[POST can-i GET keys POST txn], reads: 1 and 0, writes: 1"},
+		{"for a change", "data: {prod/x: '2'}", "[POST can-i GET keys POST txn], reads: 1 and 1, writes: 1"},
 	} {
 		s.set(s.shop, "cart", "prefix: cart/, "+c.fields)
 		storeRequests()

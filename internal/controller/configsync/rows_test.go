@@ -265,7 +265,7 @@ func TestExportFormatsLayersAndReleases(t *testing.T) {
 	s.operate(quick, false)
 	s.await(s.set(s.pay, "base", `prefix: app/base/, data: {a.json: '{"x":1,"z":1}', b: "it's"}`), "Synced")
 	s.remove(s.await(s.set(s.pay, "prod", `prefix: app/prod/, data: {a.json: '{"z":2}'}`), "Synced"))
-	const source = "source: {prefix: app/base/, overlays: [app/prod/, app/unused/]"
+	const source = "source: {prefix: app/base/, overlays: [app/prod/]"
 	for _, c := range [][2]string{
 		{"Files", `map[a.json:{"x":1,"z":2} b:it's]`},
 		{"Env, names: Keep", `map[a_json:{"x":1,"z":2} b:it's]`},

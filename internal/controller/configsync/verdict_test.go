@@ -7,12 +7,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	kstatus "github.com/fluxcd/cli-utils/pkg/kstatus/status"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	store "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -97,7 +99,7 @@ func TestVerdictsForDeployTools(t *testing.T) {
 
 	// The keys are stable, but an export can't give them to its pods.
 	taken := s.export(s.pay, "files", "source: {prefix: app/web/files/, channel: live}, restart: [{kind: Deployment, name: web}], rollout: {}")
-	s.await(set, "Delivering", "ConfigExport files: ")
+	s.await(set, "DeliveryBlocked", "ConfigExport files: ")
 	s.remove(taken)
 	s.await(set, "Delivered")
 
@@ -120,15 +122,76 @@ func TestVerdictWithoutPolling(t *testing.T) {
 	s.await(set, "ChannelMissing")
 }
 
-// TestIdleChannelNoticesWaitFor edits waitFor, which changes neither the keys nor the ConfigChannel.
-func TestIdleChannelNoticesWaitFor(t *testing.T) {
+// TestIdleChannelNoticesConfigSet adds a ConfigSet, which changes neither the keys nor the ConfigChannel.
+func TestIdleChannelNoticesConfigSet(t *testing.T) {
 	tier.CI(t)
 	s := sharedKube(t).newFixture(t, 1)
 	s.operate(5*quick, false)
-	s.set(s.pay, "app", "prefix: app/, data: {a: b}")
+	s.put(s.pay, "app/a", "b")
 	live := s.await(s.channel(s.pay, ""), "Synced")
-	s.set(s.pay, "app", "prefix: app/, data: {a: b}, waitFor: live")
+	set := s.set(s.pay, "app", "prefix: app/, data: {a: b}")
 	eventually(t, "true", func() string { return s.field(live, "status.awaited") })
-	s.set(s.pay, "app", "prefix: app/, data: {a: b}")
+	s.remove(set)
 	eventually(t, "<nil>", func() string { return s.field(live, "status.awaited") })
+}
+
+// TestVerdictCoversEachChangedChannel withdraws a change of only staging, and then changes only prod.
+func TestVerdictCoversEachChangedChannel(t *testing.T) {
+	tier.Long(t)
+	for _, waitFor := range []string{"", "waitFor: prod, "} {
+		e := sharedKube(t).newEnvironments(t, firstKeys)
+		push := func(data string) *unstructured.Unstructured {
+			return e.set(e.pay, "app", "prefix: app/, "+waitFor+"data: {base/a: one, "+data+"}")
+		}
+		set := e.await(push("staging/s: bad, prod/p: one"), "Delivering", "ConfigChannel staging")
+		e.withdraw("staging", store.CausePerson)
+		e.equal("staging's change", e.awaitFinalStatus(set), kstatus.FailedStatus)
+		e.wait("app", 8, "ConfigChannel staging")
+
+		push("staging/s: bad, prod/p: two")
+		e.promote("prod")
+		e.wait("app", 0, "Warning: ConfigChannel staging lacks the keys")
+	}
+}
+
+// TestResourcesArriveInAnyOrder applies each resource of a service 30 s after the others, in a namespace that also has
+// two misspelled names. It uses the operator's real period.
+func TestResourcesArriveInAnyOrder(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
+	s.operate(10*time.Second, false)
+	resources := [][2]string{
+		{"ConfigSet", "prefix: NAME-k/, data: {prod/k.yaml: 'k: 1'}"},
+		{"ConfigChannel", "prefix: NAME-k/, layers: [NAME-k/prod/]"},
+		{"ConfigSet", "prefix: NAME/, waitFor: NAME, data: {prod/a.yaml: 'a: 1'}, " + s.importing("NAME-k", "k.yaml")},
+		{"ConfigChannel", "prefix: NAME/, layers: [NAME/base/, NAME/prod/]"},
+		{"ConfigExport", "source: {channel: NAME, keys: [k.yaml, a.yaml]}"},
+	}
+	var applied []*unstructured.Unstructured
+	apply := func(service string, i int) *unstructured.Unstructured {
+		name := map[bool]string{true: "NAME-k", false: "NAME"}[i < 2]
+		return s.apply(s.pay, strings.ReplaceAll(s.manifest(resources[i][0], name, resources[i][1]), "NAME", service))
+	}
+	for late := range resources {
+		for i := range resources {
+			if i != late {
+				applied = append(applied, apply(fmt.Sprint("s", late), i))
+			}
+		}
+	}
+	s.set(s.pay, "file", "prefix: file/, data: {a.yaml: 'a: 1'}")
+	s.apply(s.pay, s.manifest("ConfigChannel", "file", "prefix: file/"))
+	export := s.export(s.pay, "file", "source: {prefix: file/, channel: file, keys: [a.yaml, b.yml]}")
+	s.set(s.pay, "import", "prefix: import/, "+s.importing("kafak", "k.yaml"))
+	time.Sleep(30 * time.Second)
+	for late := range resources {
+		applied = append(applied, apply(fmt.Sprint("s", late), late))
+	}
+
+	for _, resource := range applied {
+		s.equal(resource.GetKind()+" "+resource.GetName(), s.awaitFinalStatus(resource), kstatus.CurrentStatus)
+	}
+	s.equal("the export with a typo", s.awaitFinalStatus(export), kstatus.FailedStatus)
+	s.wait("file", 1, `No layer has the keys ["b.yml"]`)
+	s.wait("import", 1, "kafak has no value yet")
 }

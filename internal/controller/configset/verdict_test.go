@@ -1,0 +1,145 @@
+package configset
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+)
+
+// channelIn returns the delivery of a channel. state is that of its rollout, followed by any of the words changed,
+// paused, retrying and later, which is a later sync wave.
+func channelIn(name, state string) delivery {
+	words := strings.Fields(state)
+	d := delivery{channel: new(v1.ConfigChannel), channelSawKeys: true, inCandidate: true}
+	d.channel.Name = name
+	d.channel.Status.Rollout = &v1.ChannelRollout{State: words[0]}
+	d.inStable = words[0] == "completed"
+	for _, word := range words[1:] {
+		switch word {
+		case "changed":
+			d.isChanged = true
+		case "paused":
+			d.channel.Spec.ReconcilePolicy = v1.ReconcilePaused
+		case "retrying":
+			d.channel.Status.Rollout.Retry = 1
+		case "later":
+			d.channel.Annotations = map[string]string{configsync.SyncWaveAnnotation: "1"}
+		}
+	}
+	return d
+}
+
+func TestCombineChannels(t *testing.T) {
+	for _, c := range []struct{ waitFor, prod, staging, want, says string }{
+		{"", "completed changed", "completed changed", "Delivered", `["prod" "staging"] have the keys`},
+		{"", "completed changed", "running changed", "Delivering", "ConfigChannel staging"},
+		{"", "running changed", "withdrawn changed", "KeysWithdrawn", "ConfigChannel staging"},
+		{"", "completed changed", "withdrawn", "Delivered", "Warning: ConfigChannel staging lacks the keys"},
+		{"", "completed", "withdrawn", "KeysWithdrawn", "ConfigChannel staging"},
+		{"", "completed changed", "running changed paused", "Delivered", "Warning: ConfigChannel staging lacks"},
+		{"", "completed changed", "withdrawn changed paused", "KeysWithdrawn", "ConfigChannel staging"},
+		{"", "completed changed", "running changed later", "Baking", "ConfigChannel staging"},
+		{"prod", "completed changed", "running changed", "Delivered", "ConfigChannel prod has the keys"},
+		{"prod", "completed changed", "running changed retrying", "Delivering", "ConfigChannel staging"},
+		{"prod", "completed changed", "withdrawn changed", "KeysWithdrawn", "ConfigChannel staging"},
+		{"prod", "completed", "running changed", "Delivering", "ConfigChannel staging"},
+		{"prod", "completed", "withdrawn", "Delivered", "Warning: ConfigChannel staging lacks the keys"},
+		{"prod", "withdrawn", "completed changed", "KeysWithdrawn", "ConfigChannel prod"},
+	} {
+		o := newObserved(&v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: c.waitFor}})
+		all := []delivery{channelIn("prod", c.prod), channelIn("staging", c.staging)}
+		all[0].isNamed = c.waitFor != ""
+		got := o.combineChannels(all, configsync.ConditionReason{Reason: v1.ReasonSynced})
+		if got.Reason != c.want || !strings.Contains(got.Message, c.says) {
+			t.Errorf("%+v: got %s: %s", c, got.Reason, got.Message)
+		}
+	}
+}
+
+func fakeKube(t *testing.T, objects ...client.Object) client.Client {
+	t.Helper()
+	scheme := runtime.NewScheme()
+	if err := v1.AddToScheme(scheme); err != nil {
+		t.Fatal(err)
+	}
+	return fake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...).Build()
+}
+
+func TestVerdictOnAnotherTeamsExport(t *testing.T) {
+	for name, c := range map[string]struct {
+		ready      string
+		isReader   bool
+		reporters  []string
+		want, says string
+	}{
+		"a reader":             {"Syncing", true, nil, "Delivering", "ConfigExport shop/web: "},
+		"no reader":            {"Syncing", false, nil, "Delivering", "ConfigExport (name hidden): "},
+		"a reporter":           {"Syncing", false, []string{"configexports:shop"}, "Delivering", "(name hidden)"},
+		"no reporter":          {"Syncing", false, []string{"configexports:pay"}, "Delivered", ""},
+		"without a rule":       {"Forbidden", true, nil, "Delivered", ""},
+		"of a refused cluster": {"NamespaceNotAllowed", true, nil, "Delivered", ""},
+	} {
+		own := metav1.ObjectMeta{Namespace: "platform", Name: "live"}
+		o := newObserved(&v1.ConfigSet{ObjectMeta: own, Spec: v1.ConfigSetSpec{Data: map[string]string{"a": "1"}}})
+		channel := &v1.ConfigChannel{ObjectMeta: own, Spec: v1.ConfigChannelSpec{Reporters: c.reporters}}
+		channel.Status.Stable = "v2"
+		export := deliveredExport()
+		export.Namespace = "shop"
+		export.Spec.Cluster.Namespace, export.Spec.Source.Namespace = "platform", "platform"
+		export.Spec.Restart[0].Name = "private"
+		export.Status.Conditions[0].Reason, export.Status.Conditions[0].Message = c.ready, "a private pod"
+		export.Status.Delivery.State, export.Status.Delivery.Message = v1.DeliveryUpdating, "a private workload"
+		if c.isReader {
+			export.Status.Rollout = new(v1.ExportRolloutStatus)
+		}
+		kube := fakeKube(t, channel, export)
+		all, _ := o.readChannels(t.Context(), kube, kube)
+		all[0].channelSawKeys, all[0].inStable = true, true
+
+		got := o.combineChannels(all, configsync.ConditionReason{Reason: v1.ReasonSynced})
+		leaks := strings.Contains(got.Message, "private") || (c.says == "" && strings.Contains(got.Message, "ConfigExport"))
+		if got.Reason != c.want || !strings.Contains(got.Message, c.says) || leaks {
+			t.Errorf("%s: got %s (%s), want %s with %q, and nothing private", name, got.Reason, got.Message, c.want, c.says)
+		}
+	}
+}
+
+func TestListChannelsOmitsOtherTeamsClaims(t *testing.T) {
+	o := newObserved(&v1.ConfigSet{ObjectMeta: metav1.ObjectMeta{Namespace: "platform"}})
+	for clusterID, want := range map[string]int{"": 0, "1": 1} {
+		channel := &v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "live"}}
+		channel.Spec.Cluster.Namespace, channel.Spec.Namespace = "platform", "platform"
+		channel.Status.ClusterID = clusterID
+		if got, err := o.listChannels(t.Context(), fakeKube(t, channel)); err != nil || len(got) != want {
+			t.Errorf("with status.clusterID %q: got %d channels and %v, want %d", clusterID, len(got), err, want)
+		}
+	}
+}
+
+func TestVerdictOnExportWithoutConfigChannel(t *testing.T) {
+	for _, c := range []struct {
+		prefix, condition, want, says string
+	}{
+		{"app/", "", "Delivered", "follows no ConfigChannel, and Deployment web"},
+		{"app/", v1.ConditionStalled, "DeliveryBlocked", "ConfigExport web: the cause"},
+		{"other/", v1.ConditionStalled, "Delivered", ""},
+	} {
+		o := newObserved(&v1.ConfigSet{Spec: v1.ConfigSetSpec{Prefix: "app/", Data: map[string]string{"a": "1"}}})
+		export := deliveredExport()
+		export.Spec.Source.Prefix = c.prefix
+		export.Status.Conditions[0].Type = cmp.Or(c.condition, v1.ConditionReady)
+		got := verdict{ConditionReason: configsync.ConditionReason{Reason: v1.ReasonDelivered}}
+		o.addOtherExports(t.Context(), fakeKube(t, export), &got)
+		if got.Reason != c.want || !strings.Contains(got.Message, c.says) {
+			t.Errorf("%+v: got %s: %s", c, got.Reason, got.Message)
+		}
+	}
+}

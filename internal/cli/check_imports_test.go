@@ -151,8 +151,11 @@ func TestCheckAcceptsASourceThatTheSameInputCreates(t *testing.T) {
 		"spec: {prefix: kafka/, layers: [kafka/prod/]}}\n"
 	g.want("check shop - --strict", source+importer(kafkaImport, "acks: all"), 0,
 		"check again once this input has rolled out")
-	for right, wrong := range map[string]string{"[kafka.yaml": "[kafak.yaml", "l: kafka": "l: kafak", "platform": "pay"} {
-		g.want("check shop -", source+importer(strings.Replace(kafkaImport, right, wrong, 1), ""), exitUsage, "can't be read")
+	for _, c := range [][3]string{
+		{"[kafka.yaml", "[kafak.yaml", "none of the layers"}, {"l: kafka", "l: kafak", "did you mean kafka?"},
+		{"platform", "pay", "can't be read"},
+	} {
+		g.want("check shop -", source+importer(strings.Replace(kafkaImport, c[0], c[1], 1), ""), exitUsage, c[2])
 	}
 }
 

@@ -322,7 +322,7 @@ func TestDecideRolloutBlockers(t *testing.T) {
 		{"a pause in the update warns", given{recorded(v1.ExportUpdating), pause},
 			outcome{"leave", "SyncPaused", "got a candidate before the pause", "Updating", never}},
 		{"somebody else's object ends the trial",
-			given{trialExists, func(o *singleExport) { o.object.SetOwnerReferences(nil) }},
+			given{trialExists, func(o *singleExport) { o.object.SetLabels(nil) }},
 			outcome{"leave, remove the trial", "ConfigMapTaken", "", "Trial", soon}},
 		{"sensitive keys do too", given{trialExists, func(o *singleExport) { o.sensitive = []string{"pay/"} }},
 			outcome{"leave, remove the trial", "SensitiveKeys", "", "Trial", soon}},

@@ -103,29 +103,32 @@ func TestAChannelMayGoBackToContentWithFewerFiles(t *testing.T) {
 	two := content{files: files{"a": "1", "b": "2"}, keyCounts: []int{2}, sources: []string{"a", "b"}}
 	other := content{files: files{"a": "3"}, keyCounts: []int{1}, sources: []string{"a"}}
 	for _, c := range []struct {
-		name, channel string
-		contents      []content
-		undone        bool
-		want          string
+		name, channel    string
+		contents         []content
+		undone, delivers bool
+		want             string
 	}{
-		{"to its previous content", "live", []content{one, two, one}, false, v1.ReasonSynced},
-		{"by an undo", "live", []content{two, one}, true, v1.ReasonSynced},
-		{"not on to other content", "live", []content{one, two, other}, false, v1.ReasonSourceEmpty},
-		{"not without a channel", "", []content{one, two, one}, false, v1.ReasonSourceEmpty},
+		{"to its previous content", "live", []content{one, two, one}, false, true, v1.ReasonSourceEmpty},
+		{"by an undo", "live", []content{two, one}, true, true, v1.ReasonSynced},
+		{"not on to other content", "live", []content{one, two, other}, false, false, v1.ReasonSourceEmpty},
+		{"not without a channel", "", []content{one, two, one}, false, false, v1.ReasonSourceEmpty},
 	} {
 		o := &observed{
 			export: &v1.ConfigExport{
-				Spec: v1.ConfigExportSpec{Source: v1.ExportSource{Channel: c.channel, Keys: []string{"a", "b"}}},
+				Spec: v1.ConfigExportSpec{Source: v1.ExportSource{Channel: c.channel}},
 			},
 			stable: readResult{undone: c.undone},
 		}
 		var d delivery
 		for _, o.stable.content = range c.contents {
+			if source := &o.export.Spec.Source; len(o.stable.content.sources) > len(source.Keys) {
+				source.Keys = o.stable.content.sources
+			}
 			d = decideAlone(o).delivery
 			o.export.Status = d.status
 		}
-		if d.ready.Reason != c.want {
-			t.Errorf("%s: got %#v, want %s", c.name, d.ready, c.want)
+		if d.delivers != c.delivers || d.ready.Reason != c.want {
+			t.Errorf("%s: got %#v and a delivery: %t, want %s and %t", c.name, d.ready, d.delivers, c.want, c.delivers)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func (w *world) reconcile(steps int) delivery {
 	d := decideAlone(&w.observed).delivery
 	_, nested := w.stable.content.files["a/b"]
 	if w.stable.failure.Reason != "" || len(w.stable.content.files) == 0 || nested ||
-		(w.object != nil && len(w.object.GetOwnerReferences()) == 0) {
+		(w.object != nil && w.object.GetLabels()[v1.LabelAdopt] == "") {
 		w.require(d.object == nil && d.toRestart == nil && d.ready.Reason != v1.ReasonSynced,
 			"a bad read or a foreign ConfigMap changes nothing")
 	}

@@ -40,6 +40,8 @@ func TestRestoredObjectAdoptedOnlyIfHashMatches(t *testing.T) {
 		"only the label":    {func(f *copyFixture) { f.objectOf(f.export()).SetAnnotations(nil) }, v1.ReasonConfigMapTaken},
 	} {
 		f := newCopyFixture(t)
+		createWithDelete(f.fixture)
+		f.advance(tick)
 		f.restore()
 		c.change(f)
 		f.advance(bake)
@@ -72,7 +74,9 @@ func TestRestoredFailedPodRemoved(t *testing.T) {
 
 func TestRefusedOwnersBlockNoContent(t *testing.T) {
 	f := newCopyFixture(t)
-	f.restore()
+	createWithDelete(f.fixture)
+	f.export().Spec.Retention.WhenDeleted = "" // The object is now as 0.12.0 left it by default.
+	f.history = nil
 	admit := f.cluster.admit
 	f.cluster.admit = func(old, object client.Object) error {
 		if old != nil && object != nil && len(old.GetOwnerReferences()) != len(object.GetOwnerReferences()) {
@@ -135,7 +139,7 @@ func TestCopiesInheritLabels(t *testing.T) {
 	}
 	previousName := (&observed{export: f.export()}).previousName()
 	for name, want := range map[string]string{
-		"web":        "conclave.dev/export=web,cost=7,team=shop",
+		"web":        "conclave.dev/adopt=web,conclave.dev/export=web,cost=7,team=shop",
 		trialName:    "app.kubernetes.io/instance=app,conclave.dev/trial=web,cost=7,team=shop",
 		previousName: "app.kubernetes.io/instance=app,conclave.dev/previous=web,cost=7,team=shop",
 	} {

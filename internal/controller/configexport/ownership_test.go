@@ -32,11 +32,11 @@ func createWithDelete(s *fixture) {
 func TestTakeoverKeepsEntries(t *testing.T) {
 	for name, options := range map[string]func(*fixture){
 		"with a trial":    asItIs,
-		"without rollout": func(s *fixture) { s.export().Spec.Rollout = nil },
+		"without rollout": func(s *fixture) { s.export().Spec.Rollout, s.untried = nil, "" },
 	} {
 		eachTarget(t, name, func(s *fixture) {
-			options(s)
 			s.adopt("better")
+			options(s)
 			files{"mode": "good", "backup": "the only copy"}.fill(s.objectOf(s.export()), false /* immutable */)
 			before := clone(s.objectOf(s.export()))
 			s.run(4 * bake)

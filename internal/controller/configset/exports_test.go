@@ -239,7 +239,7 @@ func TestDeliveringBeginsWithManualUpdate(t *testing.T) {
 		message := "ConfigMap web is current. " + readyNotes(idle, c.workload)
 		var export v1.ConfigExport
 		export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Message: message}}
-		channel := new(v1.ConfigChannel)
+		channel := &v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Name: "live"}}
 		channel.Status.Rollout = &v1.ChannelRollout{State: string(c.state)}
 		d := delivery{channel: channel, channelSawKeys: true, exports: []v1.ConfigExport{{}, export}}
 		set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}

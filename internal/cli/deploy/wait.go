@@ -25,8 +25,8 @@ import (
 // after the ConfigSet.
 const unusedGrace = 20 * time.Second
 
-// verdictGrace is how long a ConfigSet may lack a verdict before the wait fails. Its ConfigChannel may come later in the
-// same deploy.
+// verdictGrace is how long a ConfigSet may lack a verdict before the wait fails. Its ConfigChannel may come later in
+// the same deploy.
 const verdictGrace = 40 * time.Second
 
 // These condition reasons end the wait. They are copied from api/v1, which the command line doesn't link.
@@ -194,8 +194,8 @@ func (w *waiter) poll(ctx context.Context) (rolloutStatus, error) {
 	return rolloutStatus{Message: progress}, nil
 }
 
-// trackMissingVerdict returns the zero value unless the operator has read the ConfigSet, and gives no verdict because no
-// ConfigChannel rolls out its keys. The status is then pending, and becomes reasonNoVerdict after verdictGrace.
+// trackMissingVerdict returns the zero value unless the operator has read the ConfigSet, and gives no verdict because
+// no ConfigChannel rolls out its keys. The status is then pending, and becomes reasonNoVerdict after verdictGrace.
 func (w *waiter) trackMissingVerdict(set *configSet, now time.Time) rolloutStatus {
 	if !set.hasObserved(set.Metadata.Generation) || set.condition("Reconciling").Reason != "" {
 		w.noVerdictSince = time.Time{}

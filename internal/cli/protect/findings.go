@@ -171,7 +171,8 @@ func workloadNotes(w *workload, checksums checksumChoice) (notes []string) {
 // skippedTrialNotes names the checksums in a pod spec. With a copy for each template, they skip trials.
 func skippedTrialNotes(w *workload) (notes []string) {
 	for _, name := range w.checksumVariables() {
-		notes = append(notes, "a change that alters the variable "+name+" gets no trial; to try it, pass --copy-per-template=false")
+		notes = append(notes, "a change that alters the variable "+name+" gets no trial; to try it, pass "+
+			"--copy-per-template=false")
 	}
 	return notes
 }

@@ -32,7 +32,8 @@ func TestUnmatchedNameChangesNothing(t *testing.T) {
 			d := decideAlone(o).delivery
 			isNamed := strings.Contains(d.ready.Message, says) || reason == v1.ReasonSynced
 			if d.ready.Reason != reason || !isNamed || (d.object != nil) != writes {
-				t.Errorf("%s: got %+v and the object %v, want %s, %q and a write: %t", when, d.ready, d.object, reason, says, writes)
+				t.Errorf("%s: got %+v and the object %v, want %s, %q and a write: %t",
+					when, d.ready, d.object, reason, says, writes)
 			}
 		}
 		expect("at first", v1.ReasonSourceEmpty, false)

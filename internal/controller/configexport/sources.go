@@ -11,8 +11,9 @@ import (
 // An export's source consists of layers: a base prefix, and overlay prefixes whose keys override it. This file
 // detects content that lacks a layer or a file, which the export then refuses to deliver.
 
-// unmatchedNameProblem returns which overlays or files of the spec match nothing, or the zero value. An undo may rightly
-// return to a release without them. A fallback must repeat its agent's options, even an overlay that is still empty.
+// unmatchedNameProblem returns which overlays or files of the spec match nothing, or the zero value. An undo may
+// rightly return to a release without them. A fallback must repeat its agent's options, even an overlay that is still
+// empty.
 func (o *observed) unmatchedNameProblem(r readResult) configsync.ConditionReason {
 	source := &o.export.Spec.Source
 	if r.undone || r.isOldContent || o.export.Spec.Fallback {

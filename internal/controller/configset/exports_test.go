@@ -330,7 +330,8 @@ func TestFailedBakeStallsOnlyWithFailure(t *testing.T) {
 		export.Status.Delivery.Bake = &v1.ExportBake{Failure: failure}
 		d := stableDelivery(export)
 		set := new(v1.ConfigSet)
-		setDeliveryConditions(set, verdict{ConditionReason: d.combineExports(), hasFailedBake: d.hasFailedBake()}, "", time.Now())
+		result := verdict{ConditionReason: d.combineExports(), hasFailedBake: d.hasFailedBake()}
+		setDeliveryConditions(set, result, "", time.Now())
 		for _, got := range set.Status.Conditions {
 			if got.Reason != v1.ReasonContentRejected || (got.Status == metav1.ConditionTrue) != (got.Type == want) {
 				t.Errorf("with the failure %q: got %+v, want ContentRejected, and only %s True", failure, got, want)

@@ -60,8 +60,8 @@ func (o *observed) visibleExport(export *v1.ConfigExport) (_ v1.ConfigExport, ok
 	return *visible, hasRead && !status.Unused
 }
 
-// isExcluded reports whether a channel's spec.reporters keeps an export of another namespace from deciding its rollouts.
-// That export then can't decide the verdict either. One with status.rollout is known to count.
+// isExcluded reports whether a channel's spec.reporters keeps an export of another namespace from deciding its
+// rollouts. That export then can't decide the verdict either. One with status.rollout is known to count.
 func (o *observed) isExcluded(export *v1.ConfigExport, channel *v1.ConfigChannel) bool {
 	reporters := channel.Spec.Reporters
 	isListed := export.Status.Rollout != nil || slices.Contains(reporters, access.ConfigExports+":"+export.Namespace)

@@ -267,6 +267,7 @@ func syncWave(resource client.Object) int {
 	return wave
 }
 
-// isInLaterWave reports whether Argo CD applies a resource only once a ConfigSet of some wave is healthy. The resource's
-// next version may be what the keys need, so only conclave wait may wait for it, as it does for the reason Baking.
+// isInLaterWave reports whether Argo CD applies a resource only once a ConfigSet of some wave is healthy. The
+// resource's next version may be what the keys need, so only conclave wait may wait for it, as it does for the reason
+// Baking.
 func isInLaterWave(resource client.Object, wave int) bool { return syncWave(resource) > wave }

@@ -65,7 +65,8 @@ func TestImportRefusesBadInput(t *testing.T) {
 
 	s.ownChannel(s.shop, "cart", fastPolicy)
 	withoutPrefix := strings.Replace(s.importing("kafka", "kafka.yaml"), ", prefix: base/", "", 1)
-	s.await(s.set(s.shop, "cart", "prefix: cart/, data: {prod/x: '1'}, "+withoutPrefix), "ImportMissing", "are in no layer")
+	unlayered := s.set(s.shop, "cart", "prefix: cart/, data: {prod/x: '1'}, "+withoutPrefix)
+	s.await(unlayered, "ImportMissing", "are in no layer")
 	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1")
 	s.await(s.set(s.shop, "cart", "prefix: cart/, data: {x: '1'}"), "Synced")
 	eventually(t, "[cart=leaving/]", s.importers)

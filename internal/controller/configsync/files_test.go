@@ -112,7 +112,7 @@ func TestExportOfFiles(t *testing.T) {
 		"SourceEmpty", "app.json")
 	s.put(s.pay, "base/app.json", `{"Db": {"Pool": 8, /* local */ "Host": "dev"}}`)
 	s.await(env, "SourceEmpty", `The overlays ["prod/"] have no keys`)
-	s.put(s.pay, "prod/other.json", "{}")
+	s.put(s.pay, "prod/a.json", "{}")
 	s.await(env, "SourceEmpty", "No layer has", "app.Production.json")
 	s.put(s.pay, "prod/app.Production.json", `{"Db": {"Pool": 32}}`)
 	s.awaitData(env, "map[Db__Host:dev Db__Pool:32]")

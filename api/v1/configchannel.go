@@ -381,4 +381,5 @@ const (
 	ReasonAfterWithdrawn    = "AfterWithdrawn"
 	ReasonAfterInvalid      = "AfterInvalid"
 	ReasonLayerEmptied      = "LayerEmptied"
+	ReasonRolloutRefused    = "RolloutRefused"
 )

@@ -88,6 +88,7 @@ const (
 // Reasons of ConfigSet, for its condition Ready.
 const (
 	ReasonSchemaViolation  = "SchemaViolation"
+	ReasonHarmfulChange    = "HarmfulChange"
 	ReasonKeysInTheWay     = "KeysInTheWay"
 	ReasonPrefixTaken      = "PrefixTaken"
 	ReasonReplaced         = "Replaced"

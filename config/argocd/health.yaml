@@ -14,7 +14,7 @@ data:
       SecretMissing = true, CandidateBlocked = true, AwaitingChannel = true,
     }
     -- Reasons of a ConfigChannel that a failed change can cause.
-    local afterFailure = {Withdrawn = true, Undone = true, AfterWithdrawn = true, AwaitingChannel = true, LayerEmptied = true}
+    local afterFailure = {Withdrawn = true, Undone = true, AfterWithdrawn = true, AwaitingChannel = true, LayerEmptied = true, RolloutRefused = true}
 
     local status, conditions = obj.status or {}, {}
     for _, condition in ipairs(status.conditions or {}) do

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -39,7 +40,7 @@ func TestWithdrawAdvisesRollbackPerLayer(t *testing.T) {
 	g.want("put pay app/staging/host --value work", "", 0, "")
 	for _, keys := range [][]string{{"prod/host"}, {"prod/host", "base/pool"}} {
 		for _, key := range keys {
-			g.want("put pay app/"+key+" --value bad", "", 0, "")
+			g.want("put pay app/"+key+" --value bad"+fmt.Sprint(len(keys)), "", 0, "")
 		}
 		g.want("rollout start pay prod --no-wait", "", 0, "")
 		advice := g.want("rollout withdraw pay prod", "", 0, "rollback on its layer").err
@@ -70,7 +71,7 @@ func TestRolloutWithPermissionsOnLayers(t *testing.T) {
 		{"put pay app/staging/host --value new", "rollout start pay staging"},
 		{"rollout start pay staging --no-wait", "started"},
 		{"rollout withdraw pay staging", "--prefix app/staging/ --to-release"},
-		{"rollout start pay staging --now", "completed"},
+		{"rollout start pay staging --now --force", "completed"},
 		{"rollout undo pay staging", "undone"},
 		{"channel list", "staging"},
 		{"release list pay", "staging-r"},
@@ -122,6 +123,6 @@ func TestRemovingAllLayersNamesRemedies(t *testing.T) {
 		g.want("channel set pay prod --layer=", "", exitFailure, remedy)
 	}
 	g.want("release create pay whole --prefix app/", "", 0, "")
-	g.want("rollout start pay prod --release whole --now", "", 0, "")
+	g.want("rollout start pay prod --release whole --now --force", "", 0, "")
 	g.want("channel set pay prod --layer=", "", 0, "")
 }

@@ -22,8 +22,8 @@ import (
 const manifestBytesMax = 64 << 20
 
 type checkOptions struct {
-	namespace, path, prefix   string
-	syntaxOnly, strict, prune bool
+	namespace, path, prefix string
+	syntaxOnly, prune       bool
 	// skip is the value of --skip-syntax.
 	skip command.SkipSyntax
 }
@@ -37,21 +37,20 @@ func checkCommand(env *command.Env) *cobra.Command {
 directory as import reads it, or a file of Kubernetes manifests with ConfigSets and their
 ConfigMaps. NAMESPACE applies to a ConfigSet only if its manifest names none.
 
-Every JSON, YAML, TOML, properties and dotenv file must parse, and every value must satisfy
-the store's schemas. A ConfigSet's spec.schemas replace the stored schemas of their prefixes.
-A ConfigSet, ConfigChannel or ConfigExport must have no unknown field, and the folders, files and
-channels that it names must match the input's other resources.
-check needs only the read permission, on the prefixes that it checks and on the files of
-spec.imports. It doesn't check quotas or the permission to write.
+check predicts what the store would refuse, at the write or at the start of a rollout: a file
+that doesn't parse or breaks a schema, a merged file that starts to fail, a layer without
+keys, and so on. Those are errors, and so is an unknown field of a ConfigSet, ConfigChannel
+or ConfigExport, or a folder, file or channel that matches none of the input's other resources.
+All other findings are advice, and are printed as warnings.
 
-check also merges the layers as they would be after the whole input was written. With
---strict, it fails whenever import --strict would: for example if a merged document breaks
-its schema or loses a section by accident, or if a channel's layer loses all its keys.
+A ConfigSet's spec.schemas replace the stored schemas of their prefixes. check needs only the
+read permission, on the prefixes that it checks and on the files of spec.imports. It doesn't
+check quotas or the permission to write.
 
-Exit status: 0 all keys are valid, 2 the input has a problem or no keys,
+Exit status: 0 all keys are valid, 2 the input has an error or no keys,
 1 or 7 the store could not be read.`,
-		Example: `  kubectl kustomize overlays/prod | conclave check shop - --strict
-  conclave check shop config/ --prefix app/ --prune --strict
+		Example: `  kubectl kustomize overlays/prod | conclave check shop -
+  conclave check shop config/ --prefix app/ --prune
   conclave check shop configset.yaml --syntax-only --skip-syntax templates`,
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 			if len(args) == 1 {
@@ -64,8 +63,7 @@ Exit status: 0 all keys are valid, 2 the input has a problem or no keys,
 	cmd.Flags().StringVar(&opts.prefix, "prefix", "", "prepend this to the name of each file of a directory")
 	cmd.Flags().BoolVar(&opts.prune, "prune", false, "predict the deletions of import --prune; a ConfigSet always prunes")
 	cmd.Flags().BoolVar(&opts.syntaxOnly, "syntax-only", false, "contact no node: skip the store's schemas, the imported files and the merges, but apply spec.schemas")
-	cmd.Flags().BoolVar(&opts.strict, "strict", false, "fail whenever import --strict would")
-	cmd.MarkFlagsMutuallyExclusive("strict", "syntax-only")
+	command.ObsoleteFlag(cmd, "strict")
 	cmd.MarkFlagsMutuallyExclusive("prune", "syntax-only")
 	command.SkipSyntaxFlag(cmd, &opts.skip)
 	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
@@ -204,9 +202,6 @@ func readCheckDirectory(env *command.Env, opts *checkOptions) ([]exchange.Declar
 	}
 	for _, warning := range source.Warnings {
 		env.Warnf("%s", warning)
-	}
-	if opts.strict && len(source.Warnings) > 0 {
-		return nil, command.ErrStrict
 	}
 	if len(source.Items) == 0 {
 		return nil, fmt.Errorf("%s has no files; check the path", opts.path)

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/conclave-dev/conclave/internal/cli/schemacheck"
 )
 
 const (
@@ -17,7 +15,7 @@ const (
 	// gateSchema allows only a host and a positive pool in the section db.
 	gateSchema = `{"properties":{"db":{"additionalProperties":false,"properties":{"host":{},"pool":{"minimum":1}}}}}`
 	// gateFlags make check and import see the directory "config" as the whole of app/.
-	gateFlags = " shop config --prefix app/ --strict --prune"
+	gateFlags = " shop config --prefix app/ --prune"
 	asAppUser = " --client-token-file app"
 )
 
@@ -55,14 +53,27 @@ func (g *apiFixture) saveConfig(files map[string]string) {
 	}
 }
 
-// wantGate runs check and a dry run of import, as the admin and as token:app. It returns all their output.
+// wantGate runs check as the admin and as token:app, and returns all output. What passes must pass the node too.
 func (g *apiFixture) wantGate(status int, says string) (output string) {
 	g.t.Helper()
-	for _, line := range []string{"check" + gateFlags, "import" + gateFlags + " --dry-run"} {
-		for _, token := range []string{"", asAppUser} {
-			got := g.want(line+token, "", status, says)
+	for _, token := range []string{"", asAppUser} {
+		got := g.want("check"+gateFlags+token, "", status, says)
+		output += got.out + got.err
+		if status == exitOK {
+			got = g.want("import"+gateFlags+" --dry-run"+token, "", exitOK, "")
 			output += got.out + got.err
 		}
+	}
+	return output
+}
+
+// wantHarm expects that check fails, and that the node refuses the import and its dry run, in the same words.
+func (g *apiFixture) wantHarm(says string) (output string) {
+	g.t.Helper()
+	output = g.wantGate(exitUsage, says)
+	for _, flags := range []string{"", " --dry-run", asAppUser} {
+		got := g.want("import"+gateFlags+flags, "", exitUsage, says)
+		output += got.out + got.err
 	}
 	return output
 }
@@ -110,30 +121,28 @@ func TestGateHidesSensitiveNames(t *testing.T) {
 func TestGateFailsForNewAccidentsWithoutSchema(t *testing.T) {
 	g := newGate(t)
 	for text, want := range map[string]string{
-		"db:\n#  host: db.prod\n": "config/prod/app.yaml, line 1, field /db: a name without a value deletes",
-		gateProd + "cache:\n":     "line 3, field /cache: a name without a value deletes",
-		"db:\n  host:db.prod\n":   "field /db: this text replaces a whole section",
-		"- a list\n":              "has no merged value",
+		"db:\n#  host: db.prod\n": "line 1: readers would lose the section /db: a name without a value deletes",
+		gateProd + "cache:\n":     "line 3: readers would lose the section /cache: a name without a value deletes",
+		"db:\n  host:db.prod\n":   "the section /db: this text replaces a whole section",
+		"- a list\n":              `its merge with "app/base/app.yaml" fails`,
 		gateProd + "---\na: 1\n":  "another document starts here",
-		"":                        "its new value is empty",
-		"umask: 0755\n":           "line 1: an unquoted number",
-		gateProd + gateProd:       "config/prod/app.yaml, line 3",
+		"":                        "the file would be empty",
+		gateProd + gateProd:       "line 3: the file doesn't parse as yaml",
 	} {
 		g.saveConfig(map[string]string{"prod/app.yaml": text})
-		g.wantGate(exitUsage, want)
+		g.wantHarm(want)
 	}
 }
 
 func TestGateOnlyWarnsOfStoredAccidents(t *testing.T) {
 	g := newGate(t)
 	g.saveConfig(map[string]string{"prod/app.yaml": "cache:\n", "staging/app.yaml": "- a list\n"})
-	g.want("check shop config --prefix app/", "", 0, "warning: config/prod/app.yaml, line 1, field /cache")
-	g.want("import shop config --prefix app/", "", 0, "2 changed")
+	g.want("import shop config --prefix app/ --force", "", 0, "2 changed")
 	g.saveConfig(map[string]string{"prod/app.yaml": "name: prod\ncache:\n"})
-	g.wantGate(exitOK, "line 2, field /cache")
-	g.wantGate(exitOK, "has no merged value")
+	g.wantGate(exitOK, "warning: config/prod/app.yaml, line 2")
+	g.wantGate(exitOK, `warning: config/staging/app.yaml: its merge with "app/base/app.yaml" fails`)
 	g.saveConfig(map[string]string{"prod/app.yaml": "cache:\ndb:\n"})
-	g.wantGate(exitUsage, "line 2, field /db")
+	g.wantHarm("line 2: readers would lose the section /db")
 }
 
 func TestGateWarnsOfLossesThatMayBeIntended(t *testing.T) {
@@ -141,6 +150,7 @@ func TestGateWarnsOfLossesThatMayBeIntended(t *testing.T) {
 	for text, want := range map[string]string{
 		"db: null\n":           "channel prod would lose the section /db",
 		gateProd + "cache: 1":  "channel prod would lose the section /cache",
+		"umask: 0755\n":        "line 1: an unquoted number",
 		"name: prod\n":         "would stop overriding the section /db for channel prod",
 		"# db: {host: prod}\n": "would have no fields left",
 	} {
@@ -162,15 +172,14 @@ func TestGateReadsFilesWithCarriageReturns(t *testing.T) {
 
 func TestGateFailsIfALayerLosesAllKeys(t *testing.T) {
 	for _, c := range []struct{ from, to, want string }{
-		{"config/prod", "config/production", `layer "app/prod/" of channel prod would lose all its keys`},
-		{"config/base", "config/Base.old", `layer "app/base/" of channel staging would lose all its keys`},
-		{"config/staging/app.yaml", "deleted", `layer "app/staging/" of channel staging would lose all its keys`},
+		{"config/prod", "config/production", `channel prod: layer "app/prod/" would lose all its keys`},
+		{"config/base", "config/Base.old", `channel prod: layer "app/base/" would lose all its keys`},
+		{"config/staging/app.yaml", "deleted", `channel staging: layer "app/staging/" would lose all its keys`},
 	} {
 		g := newGate(t)
 		g.check(os.Rename(c.from, c.to))
 		g.wantGate(exitUsage, c.want)
-		g.want("check shop config --prefix app/ --prune", "", 0, "warning: "+c.want)
-		g.want("check shop config --prefix app/ --strict", "", 0, "valid")
+		g.want("check shop config --prefix app/", "", 0, "valid")
 	}
 }
 
@@ -184,8 +193,8 @@ func TestCheckPredictsDeletions(t *testing.T) {
 
 	set := func(fields string) string { return shopResource("ConfigSet", "prefix: app/, "+fields) }
 	const data = `data: {base/app.yaml: "a: 1", staging/app.yaml: "a: 2"}`
-	g.want("check shop - --strict", set(data), exitUsage, `layer "app/prod/" of channel prod would lose all its keys`)
-	got := g.want("check shop - --strict", set(data+", secretData: {prod/app.yaml: {name: db, key: app}}"), 0, "valid")
+	g.want("check shop -", set(data), exitUsage, `channel prod: layer "app/prod/" would lose all its keys`)
+	got := g.want("check shop -", set(data+", secretData: {prod/app.yaml: {name: db, key: app}}"), 0, "valid")
 	if strings.Contains(got.out, "would delete") {
 		t.Errorf("check of a ConfigSet with secretData printed %q, want no deletion", got.out)
 	}
@@ -205,7 +214,7 @@ func TestGateUsesTheStoredMediaType(t *testing.T) {
 	g := newGate(t)
 	g.want("put shop app/base/limits - --type application/json", "{}", 0, "")
 	g.saveConfig(map[string]string{"base/limits": `{"max": `})
-	g.wantGate(exitUsage, "config/base/limits, line 1: invalid JSON")
+	g.wantGate(exitUsage, "config/base/limits, line 1: the file doesn't parse as json")
 }
 
 func TestCheckNeedsOnlyReadOnItsPrefixes(t *testing.T) {
@@ -213,7 +222,7 @@ func TestCheckNeedsOnlyReadOnItsPrefixes(t *testing.T) {
 	for _, c := range []struct{ schemaPrefix, readable, line string }{
 		{"app/base/", `"app/"`, "check" + gateFlags},
 		{"a", `"app/"`, "check" + gateFlags},
-		{"app/", `"app/base/", "app/prod/"`, "check shop config/prod --prefix app/prod/ --strict --prune"},
+		{"app/", `"app/base/", "app/prod/"`, "check shop config/prod --prefix app/prod/ --prune"},
 	} {
 		g := newGate(t)
 		g.want("schema set shop "+c.schemaPrefix+" -", gateSchema, 0, "")
@@ -229,13 +238,12 @@ func TestCheckNeedsOnlyReadOnItsPrefixes(t *testing.T) {
 	}
 }
 
-func TestCheckStrictFailsForADeclaredLayerThatItCannotRead(t *testing.T) {
+func TestCheckFailsForADeclaredLayerThatItCannotRead(t *testing.T) {
 	g := newGate(t)
 	manifests := shopResource("ConfigSet", `prefix: app/prod/, data: {app.yaml: "db: {pool: 1}"}`) +
 		shopResource("ConfigChannel", "layers: [shared/, app/prod/]")
 	const want = `use credentials that read its layer "shared/"`
-	g.want("check shop - --strict"+asAppUser, manifests, exitUsage, want)
-	g.want("check shop -"+asAppUser, manifests, 0, want)
+	g.want("check shop -"+asAppUser, manifests, exitUsage, want)
 }
 
 func TestCheckSeesChannelsWithoutARuleInModeReport(t *testing.T) {
@@ -259,13 +267,6 @@ func TestGateValidatesManyKeysOnTheNode(t *testing.T) {
 	}
 }
 
-func TestOverlayFindingKeepsItsText(t *testing.T) {
-	// Released nodes send this text, so it must never change.
-	if want := "with this overlay, "; schemacheck.OverlayFinding != want {
-		t.Errorf("OverlayFinding = %q, want %q", schemacheck.OverlayFinding, want)
-	}
-}
-
 // newHiddenGate is newGate with a layer in both channels that token:app may not read, so that it can't see them.
 func newHiddenGate(t *testing.T) *apiFixture {
 	g := newGate(t, "secrets/shop/")
@@ -273,14 +274,15 @@ func newHiddenGate(t *testing.T) *apiFixture {
 	return g
 }
 
-func TestGateFailsIfALayerOfAHiddenChannelLosesAllKeys(t *testing.T) {
-	for from, to := range map[string]string{"prod": "config/production", "staging": "deleted", "base": "config/common"} {
+func TestStartCatchesAnEmptiedLayerOfAHiddenChannel(t *testing.T) {
+	for from, channel := range map[string]string{"prod": "prod", "staging": "staging", "base": "prod"} {
 		g := newHiddenGate(t)
-		g.check(os.Rename("config/"+from, to))
-		g.wantGate(exitUsage, "would lose all its keys")
-		g.want("check"+gateFlags+asAppUser, "", exitUsage, `folder "app/`+from+`/", which may be a layer`)
-		g.saveConfig(map[string]string{from + "/empty.yaml": "# On purpose.\n"})
-		g.wantGate(exitOK, "")
+		g.want("rollout start shop "+channel, "", 0, "")
+		g.check(os.Rename("config/"+from, "deleted"))
+		g.want("check"+gateFlags, "", exitUsage, "would lose all its keys")
+		g.want("check"+gateFlags+asAppUser, "", exitOK, "channels and layers that you may not read were not checked")
+		g.want("import"+gateFlags+asAppUser, "", exitOK, "1 deleted")
+		g.want("rollout start shop "+channel+" --now", "", exitUsage, "would lose all its keys")
 	}
 }
 
@@ -294,12 +296,13 @@ func TestGateLetsOtherFoldersLoseAllKeys(t *testing.T) {
 	g.want("check"+gateFlags, "", exitOK, "valid") // The admin sees that no channel has this folder.
 }
 
-func TestGateSaysThatAHiddenLayerMayCompleteAMerge(t *testing.T) {
+func TestGateOnlyWarnsIfAHiddenLayerMayCompleteAMerge(t *testing.T) {
 	g := newHiddenGate(t)
 	g.want("schema set shop app/base/ -", `{"properties":{"db":{"dependentRequired":{"user":["password"]}}}}`, 0, "")
 	g.saveConfig(map[string]string{"prod/app.yaml": gateProd + "  user: shop\n"})
 	g.want("check"+gateFlags, "", exitOK, "valid")
-	g.want("check"+gateFlags+asAppUser, "", exitUsage, "use credentials that read all layers of the channel")
+	g.want("check"+gateFlags+asAppUser, "", exitOK, "warning: config/prod/app.yaml, line 1: with the overlay")
+	g.want("import"+gateFlags+" --dry-run"+asAppUser, "", exitOK, "")
 	g.grantApp(`{"who": ["token:app"], "may": ["read"], "keys": ["app/", "secrets/"]}`, "secrets/")
 	g.want("check"+gateFlags+asAppUser, "", exitOK, "valid")
 }
@@ -337,7 +340,7 @@ func TestGateFailsIfAnOverlayIsRenamed(t *testing.T) {
 	for _, name := range []string{"app.yml", "ap.yaml", "app.yaml.bak"} {
 		g := newGate(t)
 		g.check(os.Rename("config/prod/app.yaml", "config/prod/"+name))
-		g.wantGate(exitUsage, "config/prod/"+name+` is new, while "app/prod/app.yaml" would be deleted`)
+		g.wantGate(exitUsage, "config/prod/"+name+`: the file replaces "app/prod/app.yaml"`)
 		g.saveConfig(map[string]string{"prod/app.yaml": "# On purpose.\n"})
 		g.wantGate(exitOK, "would have no fields left")
 	}
@@ -350,10 +353,9 @@ func TestGateFailsIfAnOverlayIsRenamed(t *testing.T) {
 
 func TestGateFailsIfARenamedBaseLeavesAnOverlayBehind(t *testing.T) {
 	g := newGate(t)
-	for _, c := range []struct{ renamed, left string }{{"base", "prod"}, {"prod", "staging"}} {
-		g.check(os.Rename("config/"+c.renamed+"/app.yaml", "config/"+c.renamed+"/app.yml"))
-		g.wantGate(exitUsage,
-			`config/base/app.yml is new, while "app/base/app.yaml" would be deleted and "app/`+c.left+`/app.yaml" stays`)
+	for _, renamed := range []string{"base", "prod"} {
+		g.check(os.Rename("config/"+renamed+"/app.yaml", "config/"+renamed+"/app.yml"))
+		g.wantGate(exitUsage, `config/base/app.yml: the file replaces "app/base/app.yaml"`)
 	}
 	g.saveConfig(map[string]string{"base/app.yaml": "# On purpose.\n"})
 	g.wantGate(exitOK, "would have no fields left")

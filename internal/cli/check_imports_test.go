@@ -42,16 +42,16 @@ func TestCheckMergesOverlaysWithImportedFiles(t *testing.T) {
 	// The live keys of the source don't count, only its stable release.
 	g.want("put platform kafka/prod/kafka.yaml -", "retries: 9\n", 0, "")
 
-	got := g.want("check shop - --strict", importer(kafkaImport, "acks: all"), 0,
+	got := g.want("check shop -", importer(kafkaImport, "acks: all"), 0,
 		"valid; keys: 5, 1 with a schema in namespace shop, 1 imported")
 	if got.err != "" {
 		t.Errorf("check of a valid overlay prints %q, want no warning", got.err)
 	}
 	for _, caller := range []string{"", asAppUser} {
-		g.want("check shop - --strict"+caller, importer(kafkaImport, "retries: 4"), 0, "valid")
-		g.want("check shop - --strict"+caller, importer(kafkaImport, "retries: 6"), exitUsage,
+		g.want("check shop -"+caller, importer(kafkaImport, "retries: 4"), 0, "valid")
+		g.want("check shop -"+caller, importer(kafkaImport, "retries: 6"), exitUsage,
 			`key "app/base/kafka.yaml" breaks its schema after the merge: /retries is more than 5`)
-		g.want("check shop - --strict"+caller, importer(kafkaImport, "brokers:"), exitUsage, "field /brokers")
+		g.want("check shop -"+caller, importer(kafkaImport, "brokers:"), exitUsage, "field /brokers")
 	}
 }
 
@@ -73,8 +73,11 @@ func TestCheckAppliesDeclaredSchemasToImportedFiles(t *testing.T) {
 func TestCheckLeavesTheSpellingOfImportedFilesToTheSource(t *testing.T) {
 	g := newPlatform(t)
 	withModes := strings.Replace(kafkaImport, "[", "[modes.yaml, ", 1)
-	g.want("check shop - --strict", importer(withModes, "acks: all"), 0, "2 imported")
-	g.want("check shop - --strict", importer(kafkaImport, "mode: 0755"), exitUsage, "app/prod/kafka.yaml")
+	got := g.want("check shop -", importer(withModes, "acks: all"), 0, "2 imported")
+	if strings.Contains(got.err, "unquoted") {
+		t.Errorf("check prints %q, want no warning of an imported number", got.err)
+	}
+	g.want("check shop -", importer(kafkaImport, "mode: 0755"), 0, `"app/prod/kafka.yaml", line 1: an unquoted`)
 }
 
 func TestCheckAnnouncesOnlyTheDeletionOfADroppedImport(t *testing.T) {
@@ -102,8 +105,8 @@ func TestCheckFindsMisspelledSources(t *testing.T) {
 		{"[kafka.yaml]", "[kafka.yaml, mode.yaml]", "", `has no file "mode.yaml"`},
 		{"[kafka.yaml]", "[kafak.yaml]", "", `none of the files ["kafak.yaml"]`},
 		{"channel: kafka", "channel: flat", "", "has no layers"},
-		{"channel: kafka", "channel: new", " --strict", "its first rollout must start"},
-		{"channel: kafka", "channel: kafak", " --strict" + asAppUser, "you may not read it, or it doesn't exist"},
+		{"channel: kafka", "channel: new", "", "its first rollout must start"},
+		{"channel: kafka", "channel: kafak", "" + asAppUser, "you may not read it, or it doesn't exist"},
 	} {
 		imports := strings.Replace(kafkaImport, c.right, c.wrong, 1)
 		got := g.want("check shop -"+c.flags, importer(imports, "acks: all"), exitUsage, c.says)
@@ -119,11 +122,8 @@ func TestCheckMergesTheStoredCopyOfAnUnreadableImport(t *testing.T) {
 	g.want("put shop app/base/kafka.yaml -", "brokers: kafka-1\n", 0, "")
 	g.want("schema set shop app/base/kafka.yaml -", kafkaSchema, 0, "")
 	g.grantPlatform(`"other/"`, "")
-	got := g.want("check shop -"+asAppUser, importer(kafkaImport, "retries: 6"), 0, "/retries is more than 5")
-	if !strings.Contains(got.err, "warning: the import of channel kafka of namespace platform can't be read") {
-		t.Errorf("check prints %q, want a warning of the unread import", got.err)
-	}
-	g.want("check shop - --strict"+asAppUser, importer(kafkaImport, "retries: 5"), exitUsage,
+	g.want("check shop -"+asAppUser, importer(kafkaImport, "retries: 6"), exitUsage, "/retries is more than 5")
+	g.want("check shop -"+asAppUser, importer(kafkaImport, "retries: 5"), exitUsage,
 		"use credentials that read its layers")
 }
 
@@ -135,7 +135,7 @@ func TestCheckRefusesASensitiveImportOutsideASensitivePrefix(t *testing.T) {
 
 	g.want("access sensitive add shop app/base/kafka.yaml", "", 0, "")
 	// The other file of the import isn't sensitive, so its key needn't be.
-	g.want("check shop - --strict", importer(strings.Replace(kafkaImport, "[", "[modes.yaml, ", 1), "acks: all"),
+	g.want("check shop -", importer(strings.Replace(kafkaImport, "[", "[modes.yaml, ", 1), "acks: all"),
 		0, "valid")
 	g.want("schema set shop app/base/kafka.yaml -", `{"additionalProperties": false}`, 0, "")
 	got := g.want("check shop -", importer(kafkaImport, "acks: all"), exitUsage, "fails the schema")
@@ -149,7 +149,7 @@ func TestCheckAcceptsASourceThatTheSameInputCreates(t *testing.T) {
 	source := shopResource("ConfigSet", `namespace: platform, prefix: kafka/, data: {prod/kafka.yaml: "brokers: a"}`) +
 		"---\n{apiVersion: conclave.dev/v1, kind: ConfigChannel, metadata: {name: kafka, namespace: platform}, " +
 		"spec: {prefix: kafka/, layers: [kafka/prod/]}}\n"
-	g.want("check shop - --strict", source+importer(kafkaImport, "acks: all"), 0,
+	g.want("check shop -", source+importer(kafkaImport, "acks: all"), 0,
 		"check again once this input has rolled out")
 	for _, c := range [][3]string{
 		{"[kafka.yaml", "[kafak.yaml", "none of the layers"}, {"l: kafka", "l: kafak", "did you mean kafka?"},

@@ -8,15 +8,16 @@ import (
 
 func TestCheckComparesAChannelsLayersWithTheStore(t *testing.T) {
 	g := newGate(t)
+	g.want("rollout start shop prod", "", 0, "")
 	for _, c := range []struct {
 		layers, prodFile string
 		status           int
 		says             string
 	}{
-		{layers: "app/base/", prodFile: gateProd, status: exitUsage, says: `would lose the values of "app/prod/"`},
-		{layers: "app/prod", prodFile: gateProd, status: exitUsage, says: `would lose the values of "app/base/"`},
-		{layers: "app/base/, app/staging/", prodFile: gateProd, status: exitUsage, says: "would lose the values"},
-		{layers: "app/prod/, app/base/", prodFile: gateProd, status: exitUsage, says: "the base would override"},
+		{layers: "app/base/", prodFile: gateProd, status: exitOK, says: `to ["app/base/"]; check the merged files`},
+		{layers: "app/prod", prodFile: gateProd, status: exitOK, says: `to ["app/prod/"]; check the merged files`},
+		{layers: "app/base/, app/staging/", prodFile: gateProd, status: exitOK, says: "changes its layers"},
+		{layers: "app/prod/, app/base/", prodFile: gateProd, status: exitUsage, says: `layer "app/base/" is last`},
 		{layers: "app/base/", prodFile: "# On purpose.\n", status: exitOK, says: "ConfigChannel prod changes its layers"},
 		{layers: "app/base, app/prod", prodFile: gateProd, status: exitOK, says: "valid"},
 	} {
@@ -24,7 +25,7 @@ func TestCheckComparesAChannelsLayersWithTheStore(t *testing.T) {
 			gateBase, c.prodFile)
 		channel := "---\n{apiVersion: conclave.dev/v1, kind: ConfigChannel, metadata: {name: prod}, " +
 			"spec: {cluster: {name: cfg}, namespace: shop, prefix: app/, layers: [" + c.layers + "]}}\n"
-		got := g.want("check shop - --strict"+asAppUser, shopResource("ConfigSet", data)+channel, c.status, c.says)
+		got := g.want("check shop -"+asAppUser, shopResource("ConfigSet", data)+channel, c.status, c.says)
 		if c.says == "valid" && strings.Contains(got.err, "changes its layers") {
 			t.Errorf("check of the layers [%s] printed %q, want no change of layers", c.layers, got.err)
 		}
@@ -39,7 +40,7 @@ func TestGateFailsIfANewOverlayMissesItsBaseBySpelling(t *testing.T) {
 		g.saveConfig(map[string]string{"base/log.yaml": "level: debug\n", "prod/" + name: "level: warn\n"})
 		says := ""
 		if status != exitOK {
-			says = "config/prod/" + name + ` wouldn't be merged with "app/base/log.yaml"`
+			says = "config/prod/" + name + `: the file isn't merged with "app/base/log.yaml"`
 		}
 		g.wantGate(status, says)
 	}

@@ -21,8 +21,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// This file makes ordinary mistakes in a repository, and then runs check and import. Its oracle uses none of their
-// code: it parses the files, and the documents that the node renders before and after, with a YAML library.
+// This file makes ordinary mistakes in a repository, and then runs check, import and rollout start. Its oracle uses
+// none of their code: it parses the files, and what the node renders before and after, with a YAML library.
 
 // fileTree maps the path of each file to its text.
 type fileTree map[string]string
@@ -228,6 +228,9 @@ func tryMistakes(t *testing.T, seed uint64) string {
 	if random.IntN(2) == 0 {
 		g.want("schema set shop app/base/app.yaml -", repositorySchema, 0, "")
 	}
+	for _, channel := range []string{"staging", "prod"} {
+		g.want("rollout start shop "+channel, "", 0, "")
+	}
 	mergedBefore := map[string]fileTree{"staging": g.renderEnvironment("staging"), "prod": g.renderEnvironment("prod")}
 	exportBefore := g.want("export shop", "", 0, "").out
 
@@ -246,8 +249,17 @@ func tryMistakes(t *testing.T, seed uint64) string {
 	// The two commands choose their tokens independently, so the node's validation must agree with the local one.
 	checked := g.try("check" + flags + pickOne(random, "", asAppUser))
 	imported := g.try("import" + flags + pickOne(random, "", asAppUser))
-	if checked.status != imported.status || (checked.status != exitOK && checked.status != exitUsage) {
-		t.Fatalf("check has status %d, and import %d; want both 0 or both 2", checked.status, imported.status)
+	status := imported.status
+	for _, channel := range []string{"staging", "prod"} {
+		if status == exitOK {
+			status = g.try("rollout start shop " + channel + " --dry-run").status
+		}
+	}
+	if checked.status != status || (status != exitOK && status != exitUsage) {
+		t.Fatalf("check has status %d, and import with the starts %d; want both 0 or both 2", checked.status, status)
+	}
+	if imported.status == exitOK && status != exitOK {
+		return "refused at the start"
 	}
 	if imported.status != exitOK {
 		if got := g.want("export shop", "", 0, "").out; got != exportBefore {
@@ -265,8 +277,8 @@ func tryMistakes(t *testing.T, seed uint64) string {
 	for environment, before := range mergedBefore {
 		for _, lost := range lossesOf(environment, before, g.renderEnvironment(environment), storedAfter) {
 			outcome = "passed with a warning of each loss"
-			if !lost.isNamedIn(checked.err) || !lost.isNamedIn(imported.err) {
-				t.Errorf("check or import has no warning of the loss %+v", lost)
+			if !lost.isNamedIn(checked.err) {
+				t.Errorf("check has no warning of the loss %+v", lost)
 			}
 		}
 	}

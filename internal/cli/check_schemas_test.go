@@ -66,8 +66,8 @@ func TestCheckReplacesStoredSchemasWithDeclaredOnes(t *testing.T) {
 			manifest := setWithSchemas(
 				fmt.Sprintf("base/app.yaml: '{%s}', prod/app.yaml: '%s', staging/app.yaml: 'a: 1'", c.base, c.prod),
 				"base/: 'properties: {db: {required: [size], properties: {size: {minimum: 1}}}}'")
-			g.want("check shop - --strict", manifest, c.status, c.says)
-			g.want("check shop - --strict"+asAppUser, manifest, c.status, c.says)
+			g.want("check shop -", manifest, c.status, c.says)
+			g.want("check shop -"+asAppUser, manifest, c.status, c.says)
 		}
 	}
 }

@@ -185,7 +185,7 @@ func TestChannelSetWarnsBeforeTheFirstRollout(t *testing.T) {
 	g.want("channel set pay eu --layer app/base/ --layer app/asia/", "", exitOK, `layer "app/asia/" has no keys`)
 	g.want("channel set pay eu --layer app/prod/ --layer app/base/", "", exitOK, `layer "app/base/" is last`)
 	g.want("channel get pay eu", "", exitOK, `layer "app/base/" is last`)
-	g.want("rollout start pay eu --dry-run", "", exitOK, `layer "app/base/" is last`)
+	g.want("rollout start pay eu --dry-run", "", exitUsage, `layer "app/base/" is last`)
 	g.want("put pay app/eu/host --value db.eu", "", exitOK, "")
 	if got := g.want("channel set pay eu --layer app/base/ --layer app/eu/", "", exitOK, "").err; got != "" {
 		t.Errorf("the correction prints %q, want no warning", got)

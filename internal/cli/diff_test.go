@@ -44,7 +44,7 @@ func TestDiffContinuesAfterUnmergeableFile(t *testing.T) {
 		"base/c.toml": "a = 1\n", "prod/c.toml": "a = password\n",
 		"prod/z.yaml": "z: 1\n", "staging/z.yaml": "z: 2\n",
 	} {
-		g.want("put shop "+key+" -", text, 0, "")
+		g.want("put shop "+key+" - --force", text, 0, "")
 	}
 	const diff = "diff shop --from-layer prod/ --to-layer staging/"
 	got := g.want(diff, "", exitFailure, `"a.yaml" and 2 more can't be merged`).out

@@ -23,7 +23,6 @@ import (
 type editOptions struct {
 	namespace, key string
 	mediaType      string
-	strict         bool
 }
 
 func editCommand(env *command.Env) *cobra.Command {
@@ -38,14 +37,14 @@ the error names a file with your edits.
 An empty file creates no key. If the value had no final newline, one added by the editor
 is removed. --timeout applies to the read and the write, not to the editor.
 
-edit warns about the same mistakes as put. It also warns if the editor changed the
-encoding or the line ends. --strict refuses such a value and keeps your file.`,
+If the store refuses the value, as it does for put, the error also names the file with your
+edits. edit warns if the editor changed the encoding or the line ends.`,
 		Example:           "  EDITOR=nano conclave edit pay app.json",
 		ValidArgsFunction: env.CompleteKey,
 		RunE:              command.RunE(env, runEdit, &opts, &opts.namespace, &opts.key),
 	}
 	cmd.Flags().StringVar(&opts.mediaType, "type", "", "media type (default: the current type, or from the key's extension)")
-	command.StrictFlag(cmd, &opts.strict)
+	command.ObsoleteFlag(cmd, "strict")
 	return command.WithHints(cmd, command.Hints{
 		command.OnConflict: "The key changed while you edited it. Run edit again, and copy your changes from the saved file.",
 	})
@@ -89,11 +88,7 @@ func edit(ctx context.Context, env *command.Env, c *client.Client, opts *editOpt
 		env.Notef("nothing was changed")
 		return os.RemoveAll(dir)
 	}
-	edited := document.Part{Key: opts.key, MediaType: mediaType, Value: value}
-	if err := checkEdited(env, file, entry, edited, opts.strict); err != nil {
-		noteSavedEdits(env, file)
-		return err
-	}
+	warnOfEditorChanges(env, file, entry.Value, value)
 
 	options := client.PutOptions{Type: mediaType, IfAbsent: isNew, IfRevision: entry.Revision}
 	put := func(ctx context.Context) (uint64, error) { return c.Put(ctx, opts.namespace, opts.key, value, options) }
@@ -104,6 +99,7 @@ func edit(ctx context.Context, env *command.Env, c *client.Client, opts *editOpt
 		noteSavedEdits(env, file)
 		return err
 	}
+	env.WarnOfValue(file, document.Part{Key: opts.key, MediaType: mediaType, Value: value})
 	return errors.Join(os.RemoveAll(dir), env.ShowRevision(revision))
 }
 
@@ -114,42 +110,20 @@ func noteSavedEdits(env *command.Env, file string) {
 	}
 }
 
-// checkEdited warns about the mistakes in an edited value. With strict, any mistake is an error.
-func checkEdited(env *command.Env, file string, stored *client.Entry, edited document.Part, strict bool) error {
-	// Both checks run, so that the user sees all warnings at once.
-	encodingErr := checkEditorChanges(env, file, stored.Value, edited.Value, strict)
-	syntaxErr := env.CheckValue(file, edited.Key, edited.Value, edited.MediaType, strict)
-	if err := cmp.Or(encodingErr, syntaxErr); err != nil {
-		return err
-	}
-	if strict {
-		return env.RefuseEmptying(stored, edited)
-	}
-	return nil
-}
-
-// checkEditorChanges warns if the editor changed the encoding or the line ends of a value. With strict, it then
-// returns ErrStrict.
-func checkEditorChanges(env *command.Env, file string, before, after []byte, strict bool) error {
+// warnOfEditorChanges warns if the editor changed the encoding or the line ends of a value.
+func warnOfEditorChanges(env *command.Env, file string, before, after []byte) {
 	added := func(mark string) bool {
 		return bytes.Contains(after, []byte(mark)) && !bytes.Contains(before, []byte(mark))
 	}
 	switch {
 	case !utf8.Valid(before):
-		return nil
 	case !utf8.Valid(after), added("\x00"):
 		env.Warnf("%s: the editor changed the encoding; save the file as UTF-8", file)
 	case added("\ufeff"):
 		env.Warnf("%s: the editor added a byte order mark; save the file as UTF-8 without BOM", file)
 	case added("\r") && bytes.Contains(before, []byte("\n")):
 		env.Warnf("%s: the editor changed the line ends; save the file with LF", file)
-	default:
-		return nil
 	}
-	if strict {
-		return command.ErrStrict
-	}
-	return nil
 }
 
 // editFileName returns a file name whose extension matches the media type.

@@ -21,7 +21,7 @@ func newShop(t *testing.T) *apiFixture {
 	}
 	schema := `{"properties": {"pool": {"minimum": 1}}, "dependentRequired": {"proxy": ["port"]}}`
 	g.want("schema set shop app/base/ -", schema, 0, "")
-	g.want("import shop config --prefix app/ --strict", "", 0, "3 created")
+	g.want("import shop config --prefix app/", "", 0, "3 created")
 	return g
 }
 
@@ -55,18 +55,19 @@ func TestPatchFileKeepsConcurrentChanges(t *testing.T) {
 	g.want("get shop .env", "", 0, "A=1\nB=1\nC=1\nD=1\n")
 }
 
-func TestStrictChecksResultOfWholeInput(t *testing.T) {
+func TestCheckAndImportJudgeTheWholeInput(t *testing.T) {
 	for _, verb := range []string{"check", "import"} {
 		t.Run(verb, func(t *testing.T) {
 			g := newShop(t)
-			line := verb + " shop config --prefix app/ --strict"
-			for text, want := range map[string]string{"pool: 0": "/pool", "- a list": "has no merged value"} {
+			g.want("channel set shop prod --layer app/base/ --layer app/prod/", "", 0, "")
+			line := verb + " shop config --prefix app/"
+			for text, want := range map[string]string{"pool: 0": "/pool", "- a list": "its merge with"} {
 				g.save("config/prod/app.yaml", text)
 				g.want(line, "", exitUsage, want)
 			}
 			// A new base breaks the stored overlay, unless the input replaces that too.
 			g.save("config/base/app.yaml", "pool: 8")
-			g.want(verb+" shop config/base --prefix app/base/ --strict", "", exitUsage, `"app/prod/app.yaml"`)
+			g.want(verb+" shop config/base --prefix app/base/", "", exitUsage, `"app/prod/app.yaml"`)
 			g.want("render shop --prefix app/base/ --overlay app/prod/", "", 0, `{"pool":8,"port":80,"proxy":"edge"}`)
 			g.save("config/prod/app.yaml", "{proxy: edge, port: 443}")
 			g.want(line, "", 0, "")
@@ -74,43 +75,43 @@ func TestStrictChecksResultOfWholeInput(t *testing.T) {
 	}
 }
 
-func TestStrictIgnoresPrunedAndUntouchedOverlays(t *testing.T) {
+func TestCheckIgnoresPrunedAndUntouchedOverlays(t *testing.T) {
 	g := newShop(t)
-	g.want("put shop app/old/app.yaml -", "pool: 0", 0, "")
-	g.want("check shop config/prod --prefix app/prod/ --strict", "", 0, "valid")
-	g.want("check shop - --strict", shopResource("ConfigSet", `prefix: app/, data: {base/app.yaml: "a: 1"}`), 0, "valid")
-	g.want("import shop config --prefix app/ --strict", "", exitUsage, "app/old/app.yaml")
-	g.want("import shop config --prefix app/ --strict --prune", "", 0, "1 deleted")
+	g.want("put shop app/old/app.yaml - --force", "pool: 0", 0, "")
+	g.want("check shop config/prod --prefix app/prod/", "", 0, "valid")
+	g.want("check shop -", shopResource("ConfigSet", `prefix: app/, data: {base/app.yaml: "a: 1"}`), 0, "valid")
+	g.want("check shop config --prefix app/", "", 0, `warning: key "app/old/app.yaml"`)
+	g.want("import shop config --prefix app/ --prune", "", 0, "1 deleted")
 }
 
-func TestCheckStrictUsesDeclaredLayers(t *testing.T) {
+func TestCheckUsesDeclaredLayers(t *testing.T) {
 	g := newShop(t)
 	set := shopResource("ConfigSet", `prefix: eu/, data: {app.yaml: "port: null"}`)
 	channel := shopResource("ConfigChannel", "layers: [app/base/, app/prod/, eu/]")
 	export := shopResource("ConfigExport", "source: {prefix: app/base/, overlays: [app/prod/, eu/]}")
-	g.want("check shop - --strict", set, 0, "valid")
-	g.want("check shop - --strict", set+channel, exitUsage, "eu/app.yaml")
-	g.want("check shop - --strict", set+export, exitUsage, "eu/app.yaml")
+	g.want("check shop -", set, 0, "valid")
+	g.want("check shop -", set+channel, exitUsage, "eu/app.yaml")
+	g.want("check shop -", set+export, exitUsage, "eu/app.yaml")
 	g.want("channel set shop eu --layer app/base/ --layer app/prod/ --layer eu/", "", 0, "")
-	g.want("check shop - --strict", set, exitUsage, "eu/app.yaml")
+	g.want("check shop -", set, exitUsage, "eu/app.yaml")
 }
 
-func TestCheckStrictPlainTextOverlay(t *testing.T) {
+func TestCheckPlainTextOverlay(t *testing.T) {
 	g := newShop(t)
 	g.want("schema set shop app/base/size -", `{"type": "integer"}`, 0, "")
 	g.want("put shop app/base/size - --type application/json", "1", 0, "")
 	g.save("config/prod/size", "large")
-	g.want("check shop config --prefix app/ --strict", "", exitUsage, `key "app/base/size" breaks its schema`)
+	g.want("check shop config --prefix app/", "", exitUsage, `key "app/base/size" breaks its schema`)
 }
 
-func TestStrictWithFewPermissions(t *testing.T) {
+func TestCheckWithFewPermissions(t *testing.T) {
 	g := newShop(t)
 	const asApp = " --client-token-file app"
-	const importStaging = "import shop config/staging --prefix app/staging/ --strict" + asApp
+	const importStaging = "import shop config/staging --prefix app/staging/" + asApp
 	g.save("config/staging/app.yaml", "pool: 0")
 	g.want("access set shop -", `{"mode": "enforced", "rules": [
 		{"who": ["token:app"], "may": ["read"], "keys": [""]}]}`, 0, "")
-	g.want("check shop config --prefix app/ --strict"+asApp, "", exitUsage, "/pool")
+	g.want("check shop config --prefix app/"+asApp, "", exitUsage, "/pool")
 	g.want("schema set shop app/base/ -"+asApp, "{}", exitDenied, "")
 
 	g.want("access set shop -", `{"mode": "enforced", "rules": [
@@ -140,7 +141,7 @@ func TestImportPrintsRepairForMediaType(t *testing.T) {
 	g := newShop(t)
 	g.env["EDITOR"] = "true"
 	for _, wrong := range []string{"application/json", "text/plain"} {
-		g.want("put shop app/prod/app.yaml config/prod/app.yaml --type "+wrong, "", 0, "")
+		g.want("put shop app/prod/app.yaml config/prod/app.yaml --force --type "+wrong, "", 0, "")
 		warnings := g.want("import shop config --prefix app/", "", 0, "keeps its media type "+wrong).err
 		_, repair, _ := strings.Cut(warnings, "editor: conclave ")
 		repair, _, _ = strings.Cut(repair, "\n")
@@ -185,7 +186,7 @@ func TestDiffEnvironments(t *testing.T) {
 	wantDiff(layers+" --reveal", fields+"deleted motd\n- hello\n")
 }
 
-func TestPatchWarnsOfBrokenMerge(t *testing.T) {
+func TestPatchRefusesABrokenMerge(t *testing.T) {
 	g := newShop(t)
 	g.want("put shop app/base/app.json - --type application/json", `{"pool": 8}`, 0, "")
 	g.want("put shop app/staging/app.json - --type application/json", `{"pool": 4}`, 0, "")
@@ -194,30 +195,30 @@ func TestPatchWarnsOfBrokenMerge(t *testing.T) {
 		{"who": ["token:app"], "may": ["read", "write"], "keys": ["app/staging/"]}]}`, 0, "")
 	for _, name := range []string{"app.yaml", "app.json"} {
 		line := "patch shop app/staging/" + name + " - --if-match * --client-token-file app"
-		g.want(line, `{"pool": -1}`, 0, `breaks its schema after the merge at "/pool"`)
+		g.want(line, `{"pool": -1}`, exitUsage, "breaks its schema after the merge: /pool")
 		g.wantSilence(line, `{"pool": 1}`)
 	}
 }
 
-func TestCheckStrictWarnsOfMisspellings(t *testing.T) {
+func TestCheckWarnsOfMisspellings(t *testing.T) {
 	g := newShop(t)
-	g.wantSilence("check shop config --prefix app/ --strict", "")
-	g.wantSilence("check shop config/prod --prefix app/prod/ --strict", "")
-	g.want("check shop config --strict", "", 0, "no schema of namespace shop applies")
-	g.want("check shpo config --prefix app/ --strict", "", 0, "no schema of namespace shpo applies")
+	g.wantSilence("check shop config --prefix app/", "")
+	g.wantSilence("check shop config/prod --prefix app/prod/", "")
+	g.want("check shop config", "", 0, "no schema of namespace shop applies")
+	g.want("check shpo config --prefix app/", "", 0, "no schema of namespace shpo applies")
 	g.save("config/prod/app.yml", "pool: 0")
-	g.want("check shop config --prefix app/ --strict", "", 0, `no schema applies to key "app/prod/app.yml"`)
+	g.want("check shop config --prefix app/", "", 0, `no schema applies to key "app/prod/app.yml"`)
 
 	set := shopResource("ConfigSet", `prefix: app/prod/, data: {app.yaml: "pool: 1"}`)
 	channel := shopResource("ConfigChannel", "layers: [app/base/, app/prd/]")
-	g.want("check shop - --strict", set+channel, 0, `layer "app/prd/" has no keys`)
+	g.want("check shop -", set+channel, exitUsage, `layer "app/prd/" has no keys`)
 }
 
-func TestCheckStrictValidatesOnlyWholeStacks(t *testing.T) {
+func TestCheckValidatesOnlyWholeStacks(t *testing.T) {
 	g := newShop(t)
 	g.want("channel set shop eu --layer app/base/ --layer app/prod/ --layer app/eu/", "", 0, "")
 	g.save("config/prod/app.yaml", "pool: 0")
-	const line = "check shop config --prefix app/ --strict"
+	const line = "check shop config --prefix app/"
 	g.want(line, "", exitUsage, "/pool")
 	g.want("put shop app/eu/app.yaml -", "pool: 2", 0, "")
 	g.wantSilence(line, "")

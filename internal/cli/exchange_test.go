@@ -99,7 +99,8 @@ func TestExportImportRoundTrip(t *testing.T) {
 		if document.CheckMark(document.Part{Key: key, MediaType: mediaType, Value: []byte(value)}) != nil {
 			key, mediaType = key+".x", ""
 		}
-		if _, err := c.Put(t.Context(), "pay", key, []byte(value), client.PutOptions{Type: mediaType}); err != nil {
+		_, err := c.Put(client.WithForce(t.Context()), "pay", key, []byte(value), client.PutOptions{Type: mediaType})
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -117,7 +118,8 @@ func TestExportImportRoundTrip(t *testing.T) {
 		if form == "directory" {
 			from = directory
 		}
-		in := runCommand(t.Context(), url, out.out, "import", form, from, "--prefix", "in/", "--format", form, "-o", "json")
+		in := runCommand(t.Context(), url, out.out, "import", form, from, "--prefix", "in/", "--format", form, "-o", "json",
+			"--force")
 		if in.status != exitOK {
 			t.Fatalf("import as %s: got %+v, want success", form, in)
 		}

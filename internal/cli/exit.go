@@ -37,7 +37,7 @@ func exitStatus(err error) int {
 
 	// The first match wins.
 	switch {
-	case errors.Is(err, command.ErrStrict), errors.Is(err, command.ErrUsage):
+	case errors.Is(err, command.ErrUsage), errors.Is(err, client.CodeHarmful):
 		return exitUsage
 	case errors.Is(err, repository.ErrNotFound), errors.Is(err, kubectl.ErrNotFound):
 		return exitNotFound

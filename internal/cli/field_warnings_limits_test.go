@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestFieldWarningsHideTheNamesOfASensitiveFile(t *testing.T) {
@@ -15,8 +14,15 @@ func TestFieldWarningsHideTheNamesOfASensitiveFile(t *testing.T) {
 		g.want("schema set shop app/base/ -", `{"additionalProperties": {"type": "boolean"}}`, exitOK, "")
 		g.grantApp(`{"who": ["token:app"], "may": ["read", "write"], "keys": ["app/"]}`, sensitive)
 		put := "put shop app/prod/app.yaml - --client-token-file app"
-		for _, line := range []string{put + " --dry-run", put} {
-			got := g.want(line, "hunter2: swordfish\n", exitOK, "a field is a string").err
+		for _, c := range []struct {
+			flag, says string
+			status     int
+		}{
+			{" --dry-run", "/* is of type", exitUsage}, {"", "/* is of type", exitUsage},
+			{" --force", "a field is a string", exitOK},
+		} {
+			line := put + c.flag
+			got := g.want(line, "hunter2: swordfish\n", c.status, c.says).err
 			if strings.Contains(got, "hunter2") || strings.Contains(got, "swordfish") || !strings.Contains(got, "its schema") {
 				t.Errorf("with %s sensitive, %s prints %q, want a schema warning, and no name or value", sensitive, line, got)
 			}
@@ -25,10 +31,10 @@ func TestFieldWarningsHideTheNamesOfASensitiveFile(t *testing.T) {
 }
 
 func TestFieldWarningsIgnoreWhatTheWriterMayNotRead(t *testing.T) {
-	for _, c := range []struct{ read, key, value, strictSays string }{
-		{"app/prod/", "app/prod/app.yaml", "host: b\ndebug: x\n", "you may not read all channels and layers"},
-		{"app/base/", "app/base/app.yaml", "server: a\ndebug: true\npool: 1\n", "you may not read all channels and layers"},
-		{"other/", "app/base/app.yaml", "debug: x\n", "you may not read it"},
+	for _, c := range []struct{ read, key, value string }{
+		{"app/prod/", "app/prod/app.yaml", "host: b\ndebug: x\n"},
+		{"app/base/", "app/base/app.yaml", "server: a\ndebug: true\npool: 1\n"},
+		{"other/", "app/base/app.yaml", "debug: x\n"},
 	} {
 		g := newEnvironments(t, fileTree{"base/app.yaml": "host: a\ndebug: true\npool: 1\n", "prod/app.yaml": "host: b\n"})
 		g.grantApp(fmt.Sprintf(`{"who": ["token:app"], "may": ["write"], "keys": ["app/"]},
@@ -36,7 +42,6 @@ func TestFieldWarningsIgnoreWhatTheWriterMayNotRead(t *testing.T) {
 		put := "put shop " + c.key + " - --type application/yaml"
 		g.want(put+" --dry-run", c.value, exitOK, ": field /") // The admin reads everything.
 		put += " --client-token-file app"
-		g.want(put+" --dry-run --strict", c.value, exitOK, "not fully checked, because "+c.strictSays)
 		for _, line := range []string{put + " --dry-run", put} {
 			if got := g.want(line, c.value, exitOK, "").err; strings.Contains(got, "warning:") {
 				t.Errorf("with read on %s, %s prints %q, want no warning", c.read, line, got)
@@ -45,30 +50,15 @@ func TestFieldWarningsIgnoreWhatTheWriterMayNotRead(t *testing.T) {
 	}
 }
 
-func TestStrictPutSaysThatItSkipsALargeFile(t *testing.T) {
+func TestOnlyCheckComparesTheFieldsOfALargeFile(t *testing.T) {
 	large := "debug: true\n# " + strings.Repeat("x", 128<<10) + "\n"
 	g := newEnvironments(t, fileTree{"base/app.yaml": large, "prod/app.yaml": "a: 1\n"})
 	const put = "put shop app/prod/app.yaml - --dry-run"
-	g.want(put+" --strict", "debug: x\n", exitOK, `not fully checked, because "app/base/app.yaml" is larger than 128 KiB`)
 	if got := g.want(put, "debug: x\n", exitOK, "").err; got != "" {
 		t.Errorf("%s prints %q, want nothing", put, got)
 	}
 	g.saveConfig(fileTree{"prod/app.yaml": "debug: x\n"})
 	g.want("check"+gateFlags, "", exitOK, "field /debug is a string")
-}
-
-func TestStrictPutSaysThatItSkipsLargeLayers(t *testing.T) {
-	tier.Long(t)
-	g := newEnvironments(t, fileTree{"base/app.yaml": "debug: true\n", "prod/app.yaml": "version: x\n"})
-	var lines strings.Builder
-	for i := range 10_000 {
-		fmt.Fprintf(&lines, "k%d=1\n", i)
-	}
-	g.want("import shop - --format dotenv --prefix app/prod/many/", lines.String(), exitOK, "")
-	got := g.want("put shop app/prod/app.yaml - --strict", "version: 1\n", exitOK, "its layers have over 10000 keys").err
-	if !strings.Contains(got, "field /version changes from a string") {
-		t.Errorf("put prints %q, want also the comparison with the stored file", got)
-	}
 }
 
 // A released import sends these requests, and compares the fields itself.
@@ -100,7 +90,7 @@ func TestDryRunsOfAGoClientGetNoFieldWarningsUnasked(t *testing.T) {
 func TestPatchWarnsOnceOfABrokenMerge(t *testing.T) {
 	g := newEnvironments(t, fileTree{"base/ä.yaml": "pool: 1\n", "prod/ä.yaml": "pool: 2\n"})
 	g.want("schema set shop app/base/ -", `{"properties": {"pool": {"maximum": 5}}}`, exitOK, "")
-	line := "patch shop app/prod/ä.yaml - --if-match '*'"
+	line := "patch shop app/prod/ä.yaml - --if-match '*' --force"
 	got := g.want(line, `{"pool": 10}`, exitOK, "").err
 	if strings.Count(got, "breaks its schema") != 1 {
 		t.Errorf("%s prints %q, want one warning of the schema", line, got)
@@ -117,21 +107,21 @@ func TestImportJudgesAnOverlayByItsNewBase(t *testing.T) {
 		g.saveConfig(fileTree{"base/app.yaml": "a: 1\n", "prod/app.yaml": "a: 2\n"})
 		g.want(line, "", exitOK, "")
 		g.saveConfig(fileTree{"base/app.yaml": base, "prod/app.yaml": "a: 2\ntls: true\n"})
-		got := g.want(line, "", exitOK, "").err
-		if strings.Count(got, "warning:") != want || strings.Count(got, "breaks its schema") != want {
-			t.Errorf("with the base %q, %s prints %q, want %d warnings", base, line, got, want)
+		got := g.want(line, "", want*exitUsage, "").err
+		if strings.Contains(got, "warning:") || strings.Count(got, "breaks its schema") != want {
+			t.Errorf("with the base %q, %s prints %q, want %d harms and no warning", base, line, got, want)
 		}
 	}
 }
 
-func TestDryRunOfImportWarnsOnceOfABrokenMerge(t *testing.T) {
+func TestDryRunOfImportNamesABrokenMergeOnce(t *testing.T) {
 	g := newEnvironments(t, fileTree{"base/ä.yaml": "a: 1\n", "prod/ä.yaml": "a: 2\n"})
 	g.want("schema set shop app/base/ -", tlsNeedsCA, exitOK, "")
 	for _, base := range []string{"a: 1\n", "a: 3\n"} {
 		g.saveConfig(fileTree{"base/ä.yaml": base, "prod/ä.yaml": "a: 2\ntls: true\n"})
 		line := "import shop config --prefix app/ --dry-run"
-		if got := g.want(line, "", exitOK, "").err; strings.Count(got, "breaks its schema") != 1 {
-			t.Errorf("with the base %q, %s prints %q, want one warning of the schema", base, line, got)
+		if got := g.want(line, "", exitUsage, "").err; strings.Count(got, "breaks its schema") != 1 {
+			t.Errorf("with the base %q, %s prints %q, want one harm of the schema", base, line, got)
 		}
 	}
 }
@@ -146,7 +136,7 @@ func txnOfFiles(files fileTree) string {
 	return `{"then": [` + strings.Join(puts, ",") + `]}`
 }
 
-func TestDryRunOfTxnKeepsTheSchemaWarningUnlessTheNewBaseIsValid(t *testing.T) {
+func TestDryRunOfTxnJudgesAnOverlayByItsNewBase(t *testing.T) {
 	g := newEnvironments(t, fileTree{"base/app.yaml": "a: 1\n", "prod/app.yaml": "a: 2\n"})
 	g.want("schema set shop app/base/ -", tlsNeedsCA, exitOK, "")
 	for name, c := range map[string]struct {
@@ -159,9 +149,9 @@ func TestDryRunOfTxnKeepsTheSchemaWarningUnlessTheNewBaseIsValid(t *testing.T) {
 	} {
 		txn := txnOfFiles(fileTree{"base/app.yaml": c.base, "prod/app.yaml": "a: 2\ntls: true\n"})
 		for _, line := range []string{"txn shop - --dry-run", "txn shop - --dry-run --output json"} {
-			got := g.want(line, txn, exitOK, "")
-			if strings.Count(got.out, "breaks its schema") != c.want || got.err != "" {
-				t.Errorf("%s: %s prints %q and %q, want %d warnings on standard output only", name, line, got.out, got.err, c.want)
+			got := g.want(line, txn, c.want*exitUsage, "")
+			if strings.Count(got.out, "breaks its schema") != c.want || strings.Contains(got.err, "warning") {
+				t.Errorf("%s: %s prints %q and %q, want %d harms on standard output only", name, line, got.out, got.err, c.want)
 			}
 		}
 	}

@@ -34,7 +34,7 @@ type fieldChange struct {
 	Patch string
 	// Schema belongs to base/.
 	Schema string
-	// CheckSays is a part of the more detailed finding that check has instead of the warning, if any.
+	// CheckSays is a part of the error that check has instead of the warning, if any.
 	CheckSays string
 	Want      []string
 }
@@ -67,7 +67,6 @@ const (
 var writeWays = []writeWay{
 	{shape: onePut, command: "put $NS $KEY config/$KEY"},
 	{shape: onePut, command: "put $NS $KEY config/$KEY --dry-run"},
-	{shape: onePut, command: "put $NS $KEY config/$KEY --dry-run --strict"},
 	{shape: onePut, command: "edit $NS $KEY"},
 	{shape: onePatch, command: "patch $NS $KEY patch.json --if-match '*'"},
 	{shape: onePatch, command: "patch $NS $KEY patch.json --if-match '*' --dry-run"},
@@ -123,7 +122,7 @@ func (g *apiFixture) wantFieldWarnings(way writeWay, change fieldChange, variabl
 	want := change.Want
 	switch {
 	case strings.HasPrefix(way.command, "check ") && change.CheckSays != "":
-		g.want(expand(way.command), "", exitOK, change.CheckSays)
+		g.want(expand(way.command), "", exitUsage, change.CheckSays)
 		return
 	case way.command != "":
 		got = g.warningsOfCommand(expand(way.command))

@@ -109,7 +109,7 @@ func TestSchemaCommandsTakeYAMLAndWarn(t *testing.T) {
 	}
 	g.want("put pay app/a.yaml -", "size: 0", exitOK, "")
 	g.want("render pay --key app/a.yaml --schema schema.yaml", "", exitOK, warning)
-	g.want("check shop - --strict", setWithSchemas("a.yaml: 'size: 0'", ".: '"+schema+"'"), exitOK, warning)
+	g.want("check shop -", setWithSchemas("a.yaml: 'size: 0'", ".: '"+schema+"'"), exitOK, warning)
 	g.want("check shop - --syntax-only", setWithSchemas("a.yaml: 'size: 10'", ".: '"+schema+"'"), exitUsage, "more than 9")
 	g.want("check shop - --syntax-only", setWithSchemas("a.yaml: '1'", `.: '{}', "": '{}'`), exitUsage, "keep only")
 }
@@ -120,8 +120,8 @@ func TestLogAndPreviewShowALostType(t *testing.T) {
 		g.want("put pay app/"+key+" - --type application/json", `{"a":1}`, exitOK, "")
 		g.want("channel set pay live --prefix app/", "", exitOK, "")
 		g.want("rollout start pay live --yes", "", exitOK, "")
-		g.want("put pay app/"+key+" - --type text/plain --strict --dry-run", value, exitOK, "loses the media type")
-		g.want("put pay app/"+key+" - --type text/plain --strict", value, exitOK, "loses the media type")
+		g.want("put pay app/"+key+" - --type text/plain --dry-run", value, exitOK, "loses the media type")
+		g.want("put pay app/"+key+" - --type text/plain", value, exitOK, "loses the media type")
 		g.want("log pay", "", exitOK, "media type: application/json -> text/plain")
 		g.want("rollout start pay live --dry-run", "", exitOK, "text/plain, was application/json")
 	}

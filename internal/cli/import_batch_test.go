@@ -87,7 +87,7 @@ func TestImportUsesFewTransactions(t *testing.T) {
 	}
 	revisions(0, numberedLines(20, "a"), "import pay - --dry-run", "20 would be created")
 	revisions(1, numberedLines(300, "a"), "import pay -", "300 created")
-	revisions(2, numberedLines(2000, "a"), "import pay - --strict", "1700 created, 0 changed, 300 the same")
+	revisions(2, numberedLines(2000, "a"), "import pay -", "1700 created, 0 changed, 300 the same")
 	revisions(1, numberedLines(1000, "a"), "import pay - --prune", "1000 the same, 1000 deleted")
 	revisions(1, numberedLines(1000, "b"), "import pay - --atomic", "1000 changed")
 	wantRun(t, url, numberedLines(1001, "c"), "import pay - --atomic", exitUsage, "limit of 1000 keys")

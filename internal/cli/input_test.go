@@ -102,6 +102,15 @@ func TestFlagsAndVariablesAcceptStrayWhiteSpace(t *testing.T) {
 	}
 }
 
+func TestEditKeepsARefusedFile(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	g := newAPIFixture(t)
+	g.want("put pay a.yaml -", "a: 1\n", 0, "")
+	g.env["EDITOR"] = scratchFile(t, "editor", "#!/bin/sh\necho 'a: [' > \"$1\"\n")
+	g.want("edit pay a.yaml", "", exitUsage, "edits are saved")
+	g.want("get pay a.yaml", "", 0, "a: 1")
+}
+
 func TestEditReportsWhatTheEditorDid(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	url := startNode(t)
@@ -115,20 +124,12 @@ func TestEditReportsWhatTheEditorDid(t *testing.T) {
 	} {
 		editor := scratchFile(t, "my editor", "#!/bin/sh\ncp '"+scratchFile(t, "saved", c.saved)+"' \"$1\"\n")
 		env := func(name string) string { return map[string]string{"EDITOR": editor, "CONCLAVE_ENDPOINT": url}[name] }
-		for _, flag := range []string{"--strict=false", "--strict"} {
-			succeed(t, url, c.before, "put", "pay", "k", "-", "--type", "application/yaml")
-			var output bytes.Buffer
-			status := run(t.Context(), command.Program{Getenv: env, Stdout: &output, Stderr: &output},
-				[]string{"edit", "pay", "k", flag})
-			want, wantStatus := c.stored, exitOK
-			if flag == "--strict" && c.warning != "" {
-				want, wantStatus = c.before, exitUsage
-			}
-			if got := succeed(t, url, "", "get", "pay", "k"); got != want || status != wantStatus ||
-				!strings.Contains(output.String(), c.warning) ||
-				strings.Contains(output.String(), "edits are saved") != (status != exitOK) {
-				t.Errorf("%q %s: stored %q, status %d, %s", c.saved, flag, got, status, &output)
-			}
+		succeed(t, url, c.before, "put", "pay", "k", "-", "--type", "application/yaml")
+		var output bytes.Buffer
+		status := run(t.Context(), command.Program{Getenv: env, Stdout: &output, Stderr: &output}, words("edit pay k"))
+		got := succeed(t, url, "", "get", "pay", "k")
+		if got != c.stored || status != exitOK || !strings.Contains(output.String(), c.warning) {
+			t.Errorf("%q: stored %q, status %d, %s", c.saved, got, status, &output)
 		}
 	}
 }

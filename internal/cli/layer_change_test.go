@@ -35,11 +35,11 @@ func (g *apiFixture) releaseOfEU() string {
 
 func TestDiffMergesOnlyTheChannelsOwnLayers(t *testing.T) {
 	g := newPreviewStore(t)
-	g.want("rollout start pay prod --now --release "+g.releaseOfEU(), "", 0, "")
+	g.want("rollout start pay prod --now --force --release "+g.releaseOfEU(), "", 0, "")
 	g.want("diff pay --from-channel prod --to-channel eu", "", 0, "- /db/host: \"db.prod\"\n+ /db/host: \"db.eu\"")
 
 	g.want("release create pay whole", "", 0, "")
-	g.want("rollout start pay staging --now --release whole", "", 0, "")
+	g.want("rollout start pay staging --now --force --release whole", "", 0, "")
 	g.letAppUse(`["base/","staging/"]`)
 	g.want("diff pay --from-channel staging --to-layer base/"+withAppToken, "", 0, "db.staging")
 }
@@ -49,7 +49,7 @@ func TestApproverSeesAChangeOfLayers(t *testing.T) {
 		g := newPreviewStore(t)
 		g.letAppUse(`["base/","prod/"]`)
 		g.want("channel set pay prod --approvers token:app --admin"+flags, "", 0, "")
-		g.want("rollout start pay prod --no-wait --admin", "", 0, "")
+		g.want("rollout start pay prod --no-wait --admin --force", "", 0, "")
 		g.want("rollout approve pay prod"+withAppToken, "n\n", exitFailure,
 			"The layers change from base/ + prod/ to "+layers+".\nmodified app.yaml\n"+lostHost)
 	}
@@ -62,7 +62,7 @@ func TestChangeOfLayersIsShownAndCanBeRestored(t *testing.T) {
 			g.want("channel set pay prod"+flags, "", 0, "the next rollout gives them "+layers+";")
 			g.want("channel list pay", "", 0, "NOT ROLLED OUT: the list of layers")
 			g.want("channel get pay prod", "", 0, "not rolled out  the list of layers")
-			g.want("rollout start pay prod "+end[0], "", 0, "The layers change")
+			g.want("rollout start pay prod --force "+end[0], "", 0, "The layers change")
 
 			advice := g.want("rollout "+end[1]+" pay prod", "", 0, "to restore the layers").err
 			if strings.Contains(advice, "same values") {
@@ -80,18 +80,16 @@ func TestChangeOfLayersIsShownAndCanBeRestored(t *testing.T) {
 	}
 }
 
-func TestReleaseThatBreaksTheShortFormWarns(t *testing.T) {
+func TestReleaseThatBreaksTheShortFormIsRefused(t *testing.T) {
 	g := newPreviewStore(t)
 	g.want("release create pay whole", "", 0, "")
 	for _, release := range []string{"whole", g.releaseOfEU()} {
-		g.want("rollout start pay prod --dry-run --release "+release, "", 0, refusedWarning)
-		status, output := g.startAtTerminal(" --release "+release, strings.NewReader("n\n"))
-		if status != exitFailure || !strings.Contains(output, "[y/N]") {
-			t.Errorf("rollout start --release %s: got status %d after %s, want a question", release, status, output)
+		for _, flag := range []string{"--dry-run", "--now"} {
+			g.want("rollout start pay prod "+flag+" --release "+release, "", exitUsage, "name only the channel")
 		}
 		g.want(renderShortForm, "", 0, "db.prod")
 	}
-	g.want("rollout start pay prod --now --release whole", "", 0, refusedWarning)
+	g.want("rollout start pay prod --now --release whole --force", "", 0, "name only the channel")
 	g.want("rollout start pay prod --now", "", 0, "")
 	g.want("rollout undo pay prod", "", 0, refusedWarning)
 

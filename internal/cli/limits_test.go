@@ -33,7 +33,7 @@ func TestDryRunWarnsOfQuota(t *testing.T) {
 		t.Errorf("got %q, want a warning of the quota", got)
 	}
 	g.want("rollout start pay prod --now", "", 1, "quota exceeded")
-	if got := dryRunWarnings(" --release v1"); strings.Contains(got, "quota") {
+	if got := dryRunWarnings(" --release v1 --force"); strings.Contains(got, "quota") {
 		t.Errorf("an existing release: got %q, want no word of the quota", got)
 	}
 
@@ -86,7 +86,7 @@ func TestPreviewComparesStagingAmongManyPreviews(t *testing.T) {
 	g := newPreviewStore(t)
 	for i := range 11 {
 		g.want(fmt.Sprintf("channel set pay pr-%d --layer base/ --layer pr-%[1]d/", i), "", 0, "")
-		g.want(fmt.Sprint("rollout start pay pr-", i), "", 0, "")
+		g.want(fmt.Sprint("rollout start pay --force pr-", i), "", 0, "")
 	}
 	g.putYAML("base", "log: debug")
 	g.want("rollout start pay prod --dry-run", "", 0, "shared with channel staging")

@@ -139,11 +139,11 @@ var pairingPlaces = map[string]struct {
 	}},
 	"check: renamed overlay": {false, func(f *layoutFixture) bool {
 		f.check(os.Rename("config/"+f.key("prod"), "config/prod/renamed.yaml"))
-		return f.says("check pay config --prune --strict", "", fmt.Sprintf("deleted and %q stays", f.base))
+		return f.says("check pay config --prune", "", fmt.Sprintf("the file replaces %q", f.key("prod")))
 	}},
 	"check: renamed base": {false, func(f *layoutFixture) bool {
 		f.check(os.Rename("config/"+f.base, "config/"+f.baseLayer+"/renamed.txt"))
-		return f.says("check pay config --prune --strict", "", fmt.Sprintf("deleted and %q stays", f.key("prod")))
+		return f.says("check pay config --prune", "", fmt.Sprintf("the file replaces %q", f.base))
 	}},
 	"diff of two environments": {false, func(f *layoutFixture) bool {
 		want := `"overlays":["` + f.name("prod") + `","` + f.name("staging") + `"]`
@@ -319,10 +319,10 @@ func TestDiffComparesUnmergeablePairByName(t *testing.T) {
 func TestCheckAcceptsRenameThatKeepsThePair(t *testing.T) {
 	f := newLayoutFixture(t, layouts["Spring"])
 	f.check(os.Rename("config/"+f.key("prod"), "config/prod/application-prod.yml"))
-	if f.says("check pay config --prune --strict", "", "only the values of") {
+	if f.says("check pay config --prune", "", "only the values of") {
 		t.Error("check warns that prod loses its overrides, want no such warning")
 	}
-	if f.says("check pay config --prune --strict", "", "rename a file in all layers") {
+	if f.says("check pay config --prune", "", "rename it in all layers") {
 		t.Error("check warns of a rename in one layer, want no such warning")
 	}
 }
@@ -335,10 +335,10 @@ func TestCheckTakesNoOverlayOfAnotherFileForARename(t *testing.T) {
 	f.want("import pay config", "", 0, "")
 	f.check(os.Remove("config/prod/log.yaml"))
 	f.write("prod/db-prod.yaml", "port", 2)
-	f.want("check pay config --prune --strict", "", 0, `only the values of "base/log.yaml"`)
+	f.want("check pay config --prune", "", 0, `only the values of "base/log.yaml"`)
 	// Readers of log.yaml lose prod's values, although the new name forms a pair.
 	f.write("prod/log-prod.yaml", "level", 2)
-	f.want("check pay config --prune --strict", "", exitUsage, "config/prod/log-prod.yaml is new")
+	f.want("check pay config --prune", "", exitUsage, "config/prod/log-prod.yaml: the file replaces")
 }
 
 func TestLiveRenderOfOnlyAnOverlayAdvisesAddingTheBase(t *testing.T) {
@@ -359,5 +359,5 @@ func TestCheckWarnsIfAPairedOverlayStopsOverridingASection(t *testing.T) {
 	f.write(f.key("prod"), "pool", 16, "db", map[string]any{"host": "live"})
 	f.want("import pay config", "", 0, "")
 	f.write(f.key("prod"), "pool", 16)
-	f.want("check pay config --strict", "", 0, "would stop overriding the section /db for channel prod")
+	f.want("check pay config", "", 0, "would stop overriding the section /db for channel prod")
 }

@@ -83,7 +83,7 @@ func TestImportAndCheckRefuseAGluedPrefix(t *testing.T) {
 	for _, name := range []string{"check", "import"} {
 		g.want(name+" pay config --prefix app", "", exitUsage, `keys such as "appbase/app.yaml"; use --prefix "app/"`)
 		for _, prefix := range []string{"app/", "team-", "APP_"} {
-			g.wantQuiet(name + " pay config --prefix " + prefix)
+			g.wantOnlyNewKeysWarned(name + " pay config --prefix " + prefix)
 		}
 	}
 }

@@ -62,13 +62,12 @@ func TestPutFromStandardInputCanBeRepeated(t *testing.T) {
 	}
 }
 
-func TestAStrictValueMustFitTheKeysType(t *testing.T) {
-	url := startNode(t)
-	wantRun(t, url, "", "put pay k --type application/json --value [1]", exitOK)
-	wantRun(t, url, "", "put pay k --value [2 --strict", exitUsage)
-	wantRun(t, url, "", "get pay k --output json", exitOK, "application/json", "[1]")
-	wantRun(t, url, "", "put pay k --value [2] --strict", exitOK)
-	wantRun(t, url, "", "get pay k --output json", exitOK, "application/json", "[2]")
+func TestStrictIsStillAccepted(t *testing.T) {
+	g := newAPIFixture(t)
+	g.saveConfig(fileTree{"a.json": "[1]"})
+	for _, line := range []string{"put pay k --value 1", "import pay config", "check pay config"} {
+		g.want(line+" --strict", "", exitOK, "")
+	}
 }
 
 func TestEmptiedPlainValueGetsWarning(t *testing.T) {
@@ -78,11 +77,11 @@ func TestEmptiedPlainValueGetsWarning(t *testing.T) {
 	const emptied = `key "password" is empty now`
 	for _, c := range []struct{ line, input, want string }{
 		{"put pay password -", "", emptied},
-		{"put pay password - --strict", "\n", emptied},
+		{"put pay password -", "\n", emptied},
 		{"put pay password --value=", "", emptied},
-		{"import pay dir --strict", "", emptied},
+		{"import pay dir", "", emptied},
 		{"txn pay -", `{"then":[{"op":"put","key":"password","text":""}]}`, emptied},
-		{"put pay password - --dry-run --strict", "", "would be empty"},
+		{"put pay password - --dry-run", "", "would be empty"},
 	} {
 		g.wantSilence("put pay password --value secret", "")
 		g.want(c.line, c.input, exitOK, c.want)

@@ -26,7 +26,7 @@ func TestRenderOfChannelWarnsOnlyOfLikelyMistakes(t *testing.T) {
 	for _, key := range []string{"base/log.yaml", "prod/only.yaml", "base/db.yaml", "prod/db.yml"} {
 		g.want("put pay "+key+" -", "a: 1", 0, "")
 	}
-	g.want("rollout start pay prod --now", "", 0, "")
+	g.want("rollout start pay prod --now --force", "", 0, "")
 	g.want("release create pay v1", "", 0, "")
 	g.wantSilence("render pay --channel prod --key log.yaml", "")
 	g.wantSilence("render pay --channel prod --key only.yaml", "")
@@ -43,7 +43,7 @@ func TestRenderOfChannelWarnsOfMisnamedOverlay(t *testing.T) {
 	g.want("put pay base/log.yaml -", "a: 1", 0, "")
 	for _, name := range []string{"Log.yaml", "lo.yaml", "my-log.yaml", "config/log.yaml"} {
 		g.want("put pay prod/"+name+" -", "a: 2", 0, "")
-		g.want("rollout start pay prod --now", "", 0, "")
+		g.want("rollout start pay prod --now --force", "", 0, "")
 		g.want("render pay --channel prod --key log.yaml", "", 0, "check its spelling")
 		g.want("delete pay prod/"+name, "", 0, "")
 	}

@@ -201,7 +201,7 @@ func TestARevertMergesAwkwardFilesOrNothing(t *testing.T) {
 	} {
 		var revisions []string
 		for _, text := range []string{c.then, c.made, c.now} {
-			revisions = append(revisions, strings.TrimSpace(g.want("put pay "+c.key+" -", text, 0, "").out))
+			revisions = append(revisions, strings.TrimSpace(g.want("put pay "+c.key+" - --force", text, 0, "").out))
 		}
 		if c.want == "" {
 			g.want("revert pay "+revisions[1], "y\n", exitChanged, c.key)

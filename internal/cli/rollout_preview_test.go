@@ -5,6 +5,7 @@ import (
 	"io"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -77,7 +78,7 @@ func TestPreviewComparesSelectedSource(t *testing.T) {
 	revision := strings.TrimSpace(g.want("put pay prod/app.yaml -", "db: {host: first}\n", 0, "").out)
 	g.want("release create pay whole", "", 0, "")
 	g.putYAML("prod", "db: {host: second}")
-	for _, flags := range []string{" --revision " + revision, " --release whole"} {
+	for _, flags := range []string{" --revision " + revision, " --release whole --force"} {
 		g.wantDryRun(flags, "modified app.yaml\n- /db/host: \"db.prod\"\n+ /db/host: \"first\"\n")
 	}
 	g.want("rollout start pay prod --dry-run --release missing", "", exitNotFound, "missing")
@@ -86,15 +87,15 @@ func TestPreviewComparesSelectedSource(t *testing.T) {
 func TestPreviewShowsReorderedLayers(t *testing.T) {
 	g := newPreviewStore(t)
 	g.want("channel set pay prod --layer prod/ --layer base/", "", 0, "")
-	g.wantDryRun("", "modified app.yaml\n- /db/host: \"db.prod\"\n+ /db/host: \"localhost\"\n")
+	g.wantDryRun(" --force", "modified app.yaml\n- /db/host: \"db.prod\"\n+ /db/host: \"localhost\"\n")
 }
 
 func TestPreviewGoesOnAfterFileThatCannotMerge(t *testing.T) {
 	g := newPreviewStore(t)
-	g.putYAML("prod", "db: [unclosed")
+	g.want("put pay prod/app.yaml - --force", "db: [unclosed", 0, "")
 	g.want("put pay prod/z.yaml -", "a: 1\n", 0, "")
-	g.want("rollout start pay prod --dry-run", "", 0, "can't be merged")
-	g.want("rollout start pay prod --no-wait", "", 0, "created z.yaml\n+ /a: 1")
+	g.want("rollout start pay prod --dry-run", "", exitUsage, "can't be merged")
+	g.want("rollout start pay prod --no-wait --force", "", 0, "created z.yaml\n+ /a: 1")
 }
 
 func TestPreviewBeginsWithFileThatCannotMerge(t *testing.T) {
@@ -104,8 +105,8 @@ func TestPreviewBeginsWithFileThatCannotMerge(t *testing.T) {
 		fmt.Fprintf(&many, "f%02d: %d\n", i, i)
 	}
 	g.want("put pay base/a.yaml -", many.String(), 0, "")
-	g.putYAML("prod", "db: [unclosed")
-	g.want("rollout start pay prod --now", "", 0, "modified app.yaml\n  can't be merged")
+	g.want("put pay prod/app.yaml - --force", "db: [unclosed", 0, "")
+	g.want("rollout start pay prod --now", "", exitUsage, "modified app.yaml\n  can't be merged")
 }
 
 func TestPreviewLimitsItsOutput(t *testing.T) {
@@ -145,44 +146,31 @@ func TestPreviewHidesSensitiveFiles(t *testing.T) {
 func TestFirstRolloutNamesLayersWithoutKeys(t *testing.T) {
 	g := newPreviewStore(t)
 	g.want("channel set pay eu --layer base/ --layer asia/ --layer eu/", "", 0, "")
-	g.want("rollout start pay eu --dry-run", "", 0, `layer "asia/" has no keys`)
-	g.want("rollout start pay eu", "", 0, `layer "eu/" has no keys`)
+	g.want("rollout start pay eu --dry-run", "", exitUsage, `layer "asia/" has no keys`)
+	g.want("rollout start pay eu", "", exitUsage, `layer "eu/" has no keys`)
+	g.want("rollout start pay eu --force", "", 0, `layer "eu/" has no keys`)
 	g.putYAML("base", "log: debug")
 	if got := g.want("rollout start pay eu --now", "", 0, "").err; strings.Contains(got, "warning") {
 		t.Errorf("the second rollout: got %s, want no warning", got)
 	}
 }
 
-// startAtTerminal runs "rollout start" for prod, and returns its exit status and standard error.
-func (g *apiFixture) startAtTerminal(flags string, keys io.Reader) (int, string) {
-	screen := new(fakeTerminal)
-	p := g.program("", io.Discard, screen)
-	p.Stdin = keyboard{keys}
-	status := run(g.t.Context(), p, words("rollout start pay prod --now"+flags))
-	return status, screen.String()
-}
-
 const renderProd = "render pay --channel prod --prefix base/ --overlay prod/ --key app.yaml"
 
-func TestTerminalAsksBeforeLayerIsEmptied(t *testing.T) {
+func TestALayerIsEmptiedOnlyByForce(t *testing.T) {
 	for _, c := range []struct {
-		layer, flags, answer string
-		asks                 bool
-		status               int
-		serves               string
+		layer, flags string
+		status       int
+		serves       string
 	}{
-		{"prod", "", "n\n", true, exitFailure, "db.prod"},
-		{"prod", "", "y\n", true, 0, "localhost"},
-		{"prod", " --yes", "", false, 0, "localhost"},
-		{"base", "", "n\n", true, exitFailure, "pool"},
+		{"prod", "", exitUsage, "db.prod"},
+		{"prod", " --dry-run", exitUsage, "db.prod"},
+		{"prod", " --force", exitOK, "localhost"},
+		{"base", "", exitUsage, "pool"},
 	} {
 		g := newPreviewStore(t)
 		g.want("delete pay "+c.layer+"/app.yaml", "", 0, "")
-		status, output := g.startAtTerminal(c.flags, strings.NewReader(c.answer))
-		warns := strings.Contains(output, "warning: layer "+c.layer+"/ loses all its keys")
-		if status != c.status || !warns || strings.Contains(output, "[y/N]") != c.asks {
-			t.Errorf("%+v: got status %d after %s", c, status, output)
-		}
+		g.want("rollout start pay prod --now"+c.flags, "", c.status, `layer "`+c.layer+`/" would lose all its keys`)
 		g.want(renderProd, "", 0, c.serves)
 	}
 }
@@ -191,7 +179,7 @@ func TestReturnToPreviousReleaseIsNeverHeld(t *testing.T) {
 	for _, byName := range []bool{true, false} {
 		g := newPreviewStore(t)
 		g.want("delete pay prod/app.yaml", "", 0, "")
-		empty := strings.Fields(g.want("rollout start pay prod --now", "", 0, "loses all its keys").out)[0]
+		empty := strings.Fields(g.want("rollout start pay prod --now --force", "", 0, "lose all its keys").out)[0]
 		g.putYAML("prod", "db: {host: bad}")
 		g.want("rollout start pay prod --now", "", 0, "")
 		flags := " --release " + empty
@@ -199,25 +187,25 @@ func TestReturnToPreviousReleaseIsNeverHeld(t *testing.T) {
 			flags = ""
 			g.want("delete pay prod/app.yaml", "", 0, "")
 		}
-		if status, output := g.startAtTerminal(flags, strings.NewReader("")); status != 0 {
-			t.Errorf("rollout start%s: got status %d after %s, want no question", flags, status, output)
-		}
+		g.want("rollout start pay prod --now"+flags, "", 0, "")
 	}
 }
 
-// slowTypist calls meanwhile before it answers.
-type slowTypist struct{ meanwhile func() }
+// slowScreen calls meanwhile when it gets its first text.
+type slowScreen struct{ meanwhile func() }
 
-func (s slowTypist) Read(into []byte) (int, error) {
+func (s slowScreen) Write(text []byte) (int, error) {
 	s.meanwhile()
-	return copy(into, "y\n"), io.EOF
+	return len(text), nil
 }
 
 func TestStartRollsOutWhatItShowed(t *testing.T) {
 	g := newPreviewStore(t)
-	g.want("delete pay prod/app.yaml", "", 0, "")
-	g.startAtTerminal("", slowTypist{func() { g.putYAML("base", "db: {host: unseen}") }})
-	g.want(renderProd, "", 0, "localhost")
+	g.putYAML("prod", "db: {host: shown}")
+	screen := slowScreen{sync.OnceFunc(func() { g.putYAML("prod", "db: {host: unseen}") })}
+	run(t.Context(), g.program("", io.Discard, screen), words("rollout start pay prod --now"))
+	g.want(renderProd, "", 0, "shown")
+	g.want("get pay prod/app.yaml", "", 0, "unseen")
 }
 
 func TestChannelListShowsKeysThatAreNotRolledOut(t *testing.T) {
@@ -262,7 +250,7 @@ func TestPreviewMarksWhatStagingTookBack(t *testing.T) {
 		"during the next rollout": {want: "withdrawn: /db/pool", prepare: func(g *apiFixture) {
 			withdraw(g, "base", badBase)
 			g.putYAML("staging", "db: {host: db2.staging}")
-			g.want("rollout start pay staging --no-wait", "", 0, "")
+			g.want("rollout start pay staging --no-wait --force", "", 0, "")
 		}},
 		"two withdrawals": {want: "withdrawn: /db/pool; withdrawn: /ttl", prepare: func(g *apiFixture) {
 			withdraw(g, "base", badBase)
@@ -275,7 +263,7 @@ func TestPreviewMarksWhatStagingTookBack(t *testing.T) {
 		}},
 		"passed on a retry": {prepare: func(g *apiFixture) {
 			withdraw(g, "base", badBase)
-			g.want("rollout start pay staging --now", "", 0, "")
+			g.want("rollout start pay staging --now --force", "", 0, "")
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

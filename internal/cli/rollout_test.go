@@ -33,10 +33,10 @@ func TestChannelsFromSetToDelete(t *testing.T) {
 		"run: conclave ")
 	run(strings.TrimSpace(rollback), 0, "- bad\n+ good")
 
-	run("rollout start pay live --release live-r7 --now", 0, "skipped the steps")
+	run("rollout start pay live --release live-r7 --now --force", 0, "skipped the steps")
 	run("rollout withdraw pay live", 1, "undo returns")
 	run("rollout undo pay live", 0, "from live-r7 to live-r4")
-	run("rollout start pay live --revision 7 --no-wait", 0, "live-r7 started")
+	run("rollout start pay live --revision 7 --no-wait --force", 0, "live-r7 started")
 	run("rollout promote pay live", 0, "live-r7 completed")
 	run("channel set pay live --check errors", 0, "")
 	run("rollout start pay live --release live-r4 --no-wait", 0, "live-r4 started")

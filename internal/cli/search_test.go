@@ -67,7 +67,7 @@ func TestSearchReadsFilesAsTheirReadersDo(t *testing.T) {
 func TestSearchNamesWhatItCannotRead(t *testing.T) {
 	g := newAPIFixture(t)
 	g.want("put pay logo -", "\xff", 0, "")
-	g.want("put pay a.yaml -", "a: [", 0, "")
+	g.want("put pay a.yaml - --force", "a: [", 0, "")
 	g.want("put pay b.yaml -", "sops:\n  mac: ENC[AES256_GCM,data:BB]\n", 0, "")
 	g.want("put pay spring.env --value prod", "", 0, "")
 	for _, want := range []string{`encoding: "pay/logo"`, `names: "pay/a.yaml"`, `encrypted: "pay/b.yaml"`} {

@@ -9,7 +9,7 @@ import (
 
 func TestEveryWayToWriteChecksTheSyntaxByTypeOrName(t *testing.T) {
 	for key, value := range map[string]string{
-		"a.toml": "pool = ", "a.json": `{"pool":`, "a.yaml": "a: [", "a.env": "A='x",
+		"a.toml": "pool = ", "a.json": `{"pool":`, "a.yaml": "a: [",
 	} {
 		g := newAPIFixture(t)
 		g.check(os.Mkdir("dir", 0o700))
@@ -27,17 +27,17 @@ func TestEveryWayToWriteChecksTheSyntaxByTypeOrName(t *testing.T) {
 				var out, messages strings.Builder
 				return run(t.Context(), g.program(value, &out, &messages), append(args, flags...)), messages.String()
 			}
-			if status, output := write("--strict"); status != exitUsage || !strings.Contains(output, "nothing was written") {
-				t.Errorf("%s --strict: status %d after %s", args, status, output)
-			}
-			g.want("get "+namespace+" "+key, "", 3, "")
-			if status, output := write(); status != 0 || strings.Count(output, "warning:") != 1 {
+			if status, output := write(); status != exitUsage || !strings.Contains(output, "harmful_change") {
 				t.Errorf("%s: status %d after %s", args, status, output)
 			}
+			g.want("get "+namespace+" "+key, "", 3, "")
+			if status, output := write("--force"); status != 0 || strings.Count(output, "warning:") != 1 {
+				t.Errorf("%s --force: status %d after %s", args, status, output)
+			}
+			g.want("log "+namespace, "", 0, "[forced]")
 		}
-		// The command line doesn't check a transaction, so this warning is the node's.
 		g.want("txn pay -", fmt.Sprintf(`{"then":[{"op":"put","key":%q,"text":%q}]}`, key, value),
-			0, "was written, but doesn't parse as")
+			exitUsage, "doesn't parse as")
 	}
 }
 
@@ -54,9 +54,9 @@ func TestANodeDoesNotWarnOfAFileThatARenderCanRead(t *testing.T) {
 }
 
 func TestGoingBackToABrokenFileWarns(t *testing.T) {
-	const warning = `warning: key "a.json"`
+	const warning = `warning: restored anyway: key "a.json", line 1`
 	g := newServing(t)
-	broken := strings.TrimSpace(g.want("put pay a.json --value [1", "", 0, "").out)
+	broken := strings.TrimSpace(g.want("put pay a.json --value [1 --force", "", 0, "").out)
 	mended := strings.TrimSpace(g.want("put pay a.json --value [1]", "", 0, "").out)
 	g.want("revert pay --yes "+mended, "", 0, warning)
 	g.want("put pay a.json --value [1]", "", 0, "")

@@ -37,7 +37,7 @@ condition fails and there is no "else", nothing changes and the exit status is 4
 A value is "text" or "base64". A condition tests "revision", "version" or "exists".
 A put without "type" keeps the key's current media type.
 
---dry-run writes nothing. It lists syntax errors, schema violations and keys that would
+--dry-run writes nothing. It lists harmful changes, schema violations and keys that would
 break a render of their folder; the exit status is then 2, or 4 for a failed condition.`,
 		Example: "  conclave txn pay change.json",
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {

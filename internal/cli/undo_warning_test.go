@@ -125,7 +125,7 @@ func TestPruneCountsWhatTheImportReplaces(t *testing.T) {
 	g.save("source/a", "changed")
 	g.want(prune+" --dry-run"+asApp, "", 0, "To save the keys first")
 	g.wantNoUndoWarning("import pay source --prefix large/ --dry-run"+asApp, "")
-	g.want(prune+" --strict"+asApp, "", 0, undoWarning)
+	g.want(prune+""+asApp, "", 0, undoWarning)
 }
 
 func TestDeleteSaysIfItCannotTellAboutUndo(t *testing.T) {

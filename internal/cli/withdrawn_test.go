@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"io"
 	"strings"
 	"testing"
 )
@@ -32,9 +31,10 @@ func TestRolloutStartAndAdviceWarnOfWithdrawnChange(t *testing.T) {
 			if got := g.want("revert pay --yes "+revision, "", 0, named); strings.Contains(got.err, "--now") {
 				t.Errorf("the advice skips the steps: %s", got.err)
 			}
-			g.want("rollout start pay live --no-wait --release live-r6", "", 0, named)
-			g.want("rollout start pay live --no-wait --revision 6", "", 0, named)
-			_, warning, _ := strings.Cut(g.want("rollout start pay live --no-wait", "", 0, named).err, "warning:")
+			for _, flags := range []string{" --release live-r6", " --revision 6", ""} {
+				g.want("rollout start pay live --no-wait"+flags, "", exitUsage, `"app/v": release live-r6 was `+state)
+			}
+			_, warning, _ := strings.Cut(g.want("rollout start pay live --no-wait --force", "", 0, named).err, "warning:")
 			if strings.Contains(warning, "app/other") {
 				t.Errorf("a new change counts as withdrawn: %s", warning)
 			}
@@ -81,8 +81,11 @@ func TestAWithdrawnChangeIsFoundAfterLaterEdits(t *testing.T) {
 			g.want("put pay app/f -", c.bad, 0, "")
 			g.withdraw()
 			g.want("put pay app/f -", c.later, 0, "")
-			if got := g.want("rollout start pay live --no-wait", "", 0, ""); strings.Contains(got.err, bringsBack) != c.returns {
-				t.Errorf("got %q, want a warning: %v", got.err, c.returns)
+			// Only a part of the withdrawn changes gets a warning instead of a refusal.
+			got := g.try("rollout start pay live --no-wait")
+			isPartial := name == "one of two mistakes" || name == "two swapped values"
+			if strings.Contains(got.err, "withdrawn") != c.returns || (got.status == exitUsage) != (c.returns && !isPartial) {
+				t.Errorf("got status %d after %q, want the change named: %v", got.status, got.err, c.returns)
 			}
 		})
 	}
@@ -106,38 +109,25 @@ func TestTheLastWithdrawalIsNamedWithoutEvents(t *testing.T) {
 		g.want(line, "", 0, "")
 	}
 	g.withdraw()
-	g.want("rollout start pay live --no-wait", "", 0, `"app/v" (withdrawn with `)
+	g.want("rollout start pay live --no-wait", "", exitUsage, "was withdrawn")
 }
 
-// keyboard is standard input at a terminal.
-type keyboard struct{ io.Reader }
-
-func (keyboard) IsTerminal() bool { return true }
-
-func TestATerminalAsksBeforeAWithdrawnChangeSkipsTheSteps(t *testing.T) {
+func TestAWithdrawnChangeReturnsOnlyByForce(t *testing.T) {
 	for _, c := range []struct {
-		value, flags, answer string
-		asks                 bool
-		serves               string
+		value, flags string
+		status       int
+		serves       string
 	}{
-		{"bad", "", "n\n", true, "good"},
-		{"bad", "", "y\n", true, "bad"},
-		{"bad", " --yes", "", false, "bad"},
-		{"fixed", "", "", false, "fixed"},
+		{"bad", "", exitUsage, "good"},
+		{"bad", " --yes", exitUsage, "good"},
+		{"bad", " --force", exitOK, "bad"},
+		{"fixed", "", exitOK, "fixed"},
 	} {
 		g := newServing(t)
 		g.want("put pay app/v --value bad", "", 0, "")
 		g.withdraw()
 		g.want("put pay app/v --value "+c.value, "", 0, "")
-		screen := new(fakeTerminal)
-		p := g.program("", io.Discard, screen)
-		p.Stdin = keyboard{strings.NewReader(c.answer)}
-		status := run(t.Context(), p, words("rollout start pay live --now"+c.flags))
-		output := screen.String()
-		if strings.Contains(output, "[y/N]") != c.asks || strings.Count(output, bringsBack) > 1 ||
-			(status != 0) != (c.serves == "good") {
-			t.Errorf("%+v: status %d after %s", c, status, output)
-		}
+		g.want("rollout start pay live --now"+c.flags, "", c.status, "")
 		g.want("render pay --prefix app/ --channel live", "", 0, c.serves)
 	}
 }

@@ -57,6 +57,7 @@ func (a *Adapter) write(ctx context.Context, r *http.Request, q *request) (*repl
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.options.Timeout)
 	defer cancel()
+	ctx = client.WithForceDigest(ctx, r.Header.Get("Conclave-Force"))
 	switch {
 	case recursive:
 		err = a.deletePrefix(ctx, q)

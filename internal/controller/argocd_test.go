@@ -88,7 +88,8 @@ func TestArgoCDHealthOfEveryKind(t *testing.T) {
 			"False " + v1.ReasonContentRejected: "Degraded",
 			"False " + v1.ReasonKeysInTheWay:    "Degraded", "False " + v1.ReasonQuorumLost: "Degraded",
 			"False " + v1.ReasonAwaitingChannel: "Progressing", "False " + v1.ReasonAfterWithdrawn: "Degraded",
-			"False " + v1.ReasonLayerEmptied:     "Degraded",
+			"False " + v1.ReasonLayerEmptied:   "Degraded",
+			"False " + v1.ReasonRolloutRefused: "Degraded", "False " + v1.ReasonHarmfulChange: "Degraded",
 			"False " + v1.ReasonAccessUndeclared: "Healthy",
 			"False FutureReason":                 "Degraded",
 		} {
@@ -165,8 +166,8 @@ func TestArgoCDHealthOfAnAwaitedChannel(t *testing.T) {
 	for reason, want := range map[string]string{
 		v1.ReasonWithdrawn: "Healthy", v1.ReasonUndone: "Healthy",
 		v1.ReasonAfterWithdrawn: "Healthy", v1.ReasonAwaitingChannel: "Healthy", v1.ReasonLayerEmptied: "Healthy",
-		v1.ReasonAfterInvalid: "Degraded",
-		v1.ReasonProgressing:  "Progressing", v1.ReasonReadersFailing: "Degraded",
+		v1.ReasonRolloutRefused: "Healthy", v1.ReasonAfterInvalid: "Degraded",
+		v1.ReasonProgressing: "Progressing", v1.ReasonReadersFailing: "Degraded",
 	} {
 		channel := v1.ConfigChannel{
 			ObjectMeta: metav1.ObjectMeta{Generation: 1}, Status: v1.ConfigChannelStatus{Awaited: true},

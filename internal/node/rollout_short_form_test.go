@@ -74,7 +74,7 @@ func TestShortFormFollowsRollouts(t *testing.T) {
 		}
 		must(store.SetChannel(ctx, "shop", "prod", policy, client.ChannelWriteOptions{}))
 		must(store.Put(ctx, "shop", "prod/app.yaml", []byte(overlay), client.PutOptions{}))
-		must(store.StartRollout(ctx, "shop", "prod", client.StartOptions{}))
+		must(store.StartRollout(client.WithForce(ctx), "shop", "prod", client.StartOptions{}))
 		eventually(t, func() (bool, any) {
 			channel, err := store.Channel(ctx, "shop", "prod", client.ChannelOptions{})
 			if err != nil || channel.Rollout.State == client.RolloutRunning {

@@ -84,24 +84,3 @@ func TestParseLineWarningReadsARendersWarning(t *testing.T) {
 		t.Errorf("ParseLineWarning(%q) succeeded, want no single key", ofTwoKeys)
 	}
 }
-
-func TestParseLocationReadsReleasedLocations(t *testing.T) {
-	const key = "é.yaml"
-	for _, c := range []struct {
-		line, column int
-		want         string
-	}{
-		{3, 7, `key "\u00e9.yaml", line 3, column 7`},
-		{3, 0, `key "\u00e9.yaml", line 3`},
-		{0, 0, `key "\u00e9.yaml"`},
-	} {
-		location := remedy.Location(key, c.line, c.column)
-		if location != c.want {
-			t.Errorf("Location(%q, %d, %d) = %s, want %s", key, c.line, c.column, location, c.want)
-		}
-		label, hasLine := remedy.ParseLocation(location + ": the cause")
-		if hasLine != (c.line > 0) || (hasLine && label != remedy.KeyLabel(key)) {
-			t.Errorf("ParseLocation of %s = %s, %t", location, label, hasLine)
-		}
-	}
-}

@@ -31,12 +31,6 @@ func Location(key string, line, column int) string {
 	return KeyLabel(key)
 }
 
-// ParseLocation returns the KeyLabel of a warning that starts with a Location. hasLine is false if it names no line.
-func ParseLocation(warning string) (keyLabel string, hasLine bool) {
-	keyLabel, _, hasLine = strings.Cut(warning, afterKeyLabel)
-	return keyLabel, hasLine
-}
-
 // RenderWarning returns a render's warning about a key, and about moreKeys others with the same cause.
 func RenderWarning(quotedKey string, moreKeys int, cause string) string {
 	if moreKeys > 0 {

@@ -141,15 +141,8 @@ func (c *Client) readChannels(ctx context.Context, o ChannelOptions, into any, s
 func (c *Client) changeChannel(
 	ctx context.Context, method, path, namespace, name string, body any, o ChannelWriteOptions,
 ) (*Channel, error) {
-	change, err := channelCall(method, path, o.Prefix, namespace, name)
+	change, err := channelChange(method, path, namespace, name, body, o)
 	if err != nil {
-		return nil, err
-	}
-	if change.body, err = json.Marshal(body); err != nil {
-		return nil, fmt.Errorf("client: change channel: %w", err)
-	}
-	change.header.Set("Content-Type", "application/json")
-	if err := (precondition{revision: o.IfRevision}).addToHeader(change.header); err != nil {
 		return nil, err
 	}
 	reply, err := c.do(ctx, change)
@@ -161,6 +154,19 @@ func (c *Client) changeChannel(
 		return nil, err
 	}
 	return channel, nil
+}
+
+// channelChange returns the request that sends body to a channel.
+func channelChange(method, path, namespace, name string, body any, o ChannelWriteOptions) (call, error) {
+	change, err := channelCall(method, path, o.Prefix, namespace, name)
+	if err != nil {
+		return call{}, err
+	}
+	if change.body, err = json.Marshal(body); err != nil {
+		return call{}, fmt.Errorf("client: change channel: %w", err)
+	}
+	change.header.Set("Content-Type", "application/json")
+	return change, precondition{revision: o.IfRevision}.addToHeader(change.header)
 }
 
 func channelCall(method, path, prefix string, segments ...string) (call, error) {

@@ -34,8 +34,11 @@ func (r *CheckResult) OK() bool {
 
 // Finding is one problem of a write.
 type Finding struct {
-	// Kind is syntax, schema, render, conflict, store, owner, field or unchecked.
+	// Kind is harm, syntax, schema, render, conflict, store, owner, field or unchecked. WithForce turns a harm into a
+	// warning.
 	Kind string `json:"kind"`
+	// Rule is as in Harm. It is set with the kind harm.
+	Rule string `json:"rule,omitempty"`
 	// Severity is error or warning.
 	Severity string `json:"severity"`
 	Key      string `json:"key,omitempty"`

@@ -60,6 +60,10 @@ type Error struct {
 	// Violations lists where values break a schema. It is set with CodeSchema, and may be
 	// incomplete.
 	Violations []Violation
+	// Harms lists how a change would harm readers, and Digest identifies all of them for WithForceDigest. They are set
+	// with CodeHarmful. Harms may be incomplete.
+	Harms  []Harm
+	Digest string
 	// RequestID identifies the request in the node's log.
 	RequestID string
 	// Err is the reason why no reply could be read, such as the context's error. With a Code, it
@@ -145,12 +149,13 @@ func (e *Error) parseResponse(header http.Header, body []byte) {
 	}
 	var problem struct {
 		Title, Detail, RequestID, CurrentETag string
-		Cause                                 string
+		Cause, Digest                         string
 		Code                                  Code
 		OldestRevision                        uint64
 		Outcome                               Outcome
 		Retryable                             bool
 		Errors                                []Violation
+		Harms                                 []Harm
 	}
 	if err := json.Unmarshal(body, &problem); err != nil {
 		e.Err = fmt.Errorf("decode the error response: %w", err)
@@ -163,6 +168,8 @@ func (e *Error) parseResponse(header http.Header, body []byte) {
 	e.Retryable = problem.Retryable
 	e.OldestRevision = problem.OldestRevision
 	e.Violations = problem.Errors
+	e.Harms = problem.Harms
+	e.Digest = problem.Digest
 	e.Cause = problem.Cause
 	e.CurrentRevision, _ = parseETag(problem.CurrentETag) // The revision stays 0 for an absent key.
 	if problem.Outcome == Rejected {

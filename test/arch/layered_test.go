@@ -6,35 +6,23 @@ import (
 	"os"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
 
 // A second rule for the base, or for pairs, would soon make two commands disagree about the same files.
 func TestOnlyLayeredKnowsTheBase(t *testing.T) {
-	// document.BaseKey is released, and package layered imports its package. A test of layered compares the two.
-	const releasedRule = "pkg/config/document/schema_renders.go"
-	// The store's dry run is released too, and check predicts what an old node's dry run merges.
-	releasedCallers := []string{"pkg/config/schema.go", "internal/cli/schemacheck/validate_node.go"}
 	baseLiteral := regexp.MustCompile("^[\"`]/?base/?[\"`]$")
 
 	tree := load(t)
 	for _, f := range tree.Files {
 		isProduct := strings.HasPrefix(f.Path, "internal/") || strings.HasPrefix(f.Path, "pkg/")
-		if !isProduct || f.Test() || f.Dir == "internal/format/layered" || f.Path == releasedRule {
+		if !isProduct || f.Test() || f.Dir == "internal/format/layered" {
 			continue
 		}
 		for node := range ast.Preorder(f.syntax) {
-			switch n := node.(type) {
-			case *ast.BasicLit:
-				if baseLiteral.MatchString(n.Value) {
-					t.Errorf("%s: %s names the base; ask package layered", tree.position(n), n.Value)
-				}
-			case *ast.SelectorExpr:
-				if n.Sel.Name == "BaseKey" && !slices.Contains(releasedCallers, f.Path) {
-					t.Errorf("%s: BaseKey knows no channels and no pairs; use layered.BaseFinder", tree.position(n))
-				}
+			if n, isLiteral := node.(*ast.BasicLit); isLiteral && baseLiteral.MatchString(n.Value) {
+				t.Errorf("%s: %s names the base; ask package layered", tree.position(n), n.Value)
 			}
 		}
 	}

@@ -21,6 +21,9 @@ func TestReleasedRendersKeepTheirBytesAndETags(t *testing.T) {
 		check(n.t, json.Unmarshal([]byte(readFile(n.t, dir, "writes.json")), &writes))
 		for _, w := range writes {
 			w.Body = strings.ReplaceAll(w.Body, binaryMark, "\x00\xff\xfe")
+			if w.Header != nil {
+				w.Header["Conclave-Force"] = "true" // Some values are broken on purpose.
+			}
 			n.expect(201, w)
 		}
 		return n

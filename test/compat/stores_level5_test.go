@@ -76,7 +76,7 @@ func (s *scenario) releaseTwice(namespace string) {
 func (s *scenario) channel(namespace, name, policy string, actions ...string) {
 	s.write(200, "PUT", "/v1/channels/"+namespace+"/"+name, policy)
 	for _, action := range actions {
-		s.write(200, "POST", "/v1/rollouts/"+namespace+"/"+name, action)
+		s.write(200, "POST", "/v1/rollouts/"+namespace+"/"+name, action, "Conclave-Force", "true") // A layer may be empty.
 	}
 }
 

@@ -177,6 +177,8 @@ func rejectionAdvice(called *cobra.Command, failure *client.Error) string {
 	switch {
 	case failure.Code == client.CodeSchema:
 		return violationLines(failure.Violations) + cmp.Or(typeHint(called), remedy)
+	case failure.Code == client.CodeHarmful:
+		return harmAdvice(called, failure.Harms)
 	// A restore or recovery may have lost the revision in --min-revision. The command's hint for pruned history,
 	// in the next case, wouldn't help with that.
 	case failure.Code == client.CodePruned && failure.Cause == client.CauseSessionLost:

@@ -33,8 +33,11 @@ func Message(err error) string {
 }
 
 // errorDetail returns a node's detail without the parts that Advice prints: the remedy, which is
-// in terms of HTTP, and the first schema violation.
+// in terms of HTTP, the first schema violation, and the harms.
 func errorDetail(failure *client.Error) string {
+	if len(failure.Harms) > 0 {
+		return "the store refuses the change, because it would harm readers"
+	}
 	detail, _, _ := strings.Cut(failure.Detail, remedy.DeleteKeys)
 	if text := remedy.ByCode[string(failure.Code)]; text != "" {
 		detail = strings.TrimSuffix(strings.Replace(detail, ". "+text, "", 1), text)

@@ -1,8 +1,7 @@
 package command
 
 import (
-	"errors"
-	"path"
+	"context"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,10 +9,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclave-dev/conclave/internal/format/exchange"
+	"github.com/conclave-dev/conclave/internal/format/skipsyntax"
+	"github.com/conclave-dev/conclave/pkg/client"
 )
 
 // SkipSyntax holds the patterns of --skip-syntax.
-type SkipSyntax []string
+type SkipSyntax struct{ patterns skipsyntax.Patterns }
 
 // SkipSyntaxFlag adds the flag that exempts files from the syntax check.
 func SkipSyntaxFlag(cmd *cobra.Command, skip *SkipSyntax) {
@@ -21,17 +22,9 @@ func SkipSyntaxFlag(cmd *cobra.Command, skip *SkipSyntax) {
 }
 
 // Set adds a pattern.
-func (s *SkipSyntax) Set(pattern string) error {
-	// A pattern matches at any depth anyway, so a leading "**/" is dropped.
-	pattern = strings.TrimPrefix(strings.Trim(path.Clean(pattern), "/"), "**/")
-	if _, err := path.Match(pattern, ""); err != nil || pattern == "." || pattern == "" {
-		return errors.New("use the name of a file or folder, with *, ? and [a-z] as in a shell")
-	}
-	*s = append(*s, pattern)
-	return nil
-}
+func (s *SkipSyntax) Set(pattern string) error { return s.patterns.Add(pattern) }
 
-func (s *SkipSyntax) String() string { return strings.Join(*s, " ") }
+func (s *SkipSyntax) String() string { return strings.Join(s.patterns, " ") }
 
 // Type names the flag's value in the help.
 func (*SkipSyntax) Type() string { return "pattern" }
@@ -40,21 +33,34 @@ func (*SkipSyntax) Type() string { return "pattern" }
 // "templates" matches app/templates/a.yaml. A pattern with a slash also matches the start of the file's path as
 // the user wrote it.
 func (s *SkipSyntax) Matches(prefix string, item exchange.Item) bool {
-	key := strings.Split(prefix+item.Key, "/")
-	file := strings.Split(strings.TrimPrefix(filepath.ToSlash(item.Origin), "/"), "/")
-	return slices.ContainsFunc(*s, func(pattern string) bool {
-		for start := range key {
-			if startsWith(key[start:], pattern) {
-				return true
-			}
-		}
-		return strings.Contains(pattern, "/") && startsWith(file, pattern)
-	})
+	return s.patterns.Match(prefix+item.Key) || s.keyPatternByPath(prefix, item) != ""
 }
 
-// startsWith reports whether pattern matches the first segments of a path.
-func startsWith(segments []string, pattern string) bool {
-	length := min(len(segments), 1+strings.Count(pattern, "/"))
-	matches, _ := path.Match(pattern, strings.Join(segments[:length], "/")) // Set has checked the pattern.
-	return matches
+// keyPatternByPath returns the part of an item's key that stands for a pattern's match of the file's path, or "".
+func (s *SkipSyntax) keyPatternByPath(prefix string, item exchange.Item) string {
+	for _, pattern := range s.patterns {
+		file := strings.Split(strings.TrimPrefix(filepath.ToSlash(item.Origin), "/"), "/")
+		matched := skipsyntax.MatchStart(pattern, file)
+		if matched == 0 || !strings.Contains(pattern, "/") {
+			continue
+		}
+		key := strings.Split(prefix+item.Key, "/")
+		if length := len(key) - (len(file) - matched); length > 0 {
+			return skipsyntax.Literal(strings.Join(key[:length], "/"))
+		}
+		return "*" // The match contains the whole source.
+	}
+	return ""
+}
+
+// Apply returns a context whose writes exempt the matching items from the node's syntax check. A node knows only keys,
+// so it gets a further pattern for each match of a path.
+func (s *SkipSyntax) Apply(ctx context.Context, prefix string, items []exchange.Item) context.Context {
+	patterns := slices.Clone(s.patterns)
+	for _, item := range items {
+		if pattern := s.keyPatternByPath(prefix, item); pattern != "" && !patterns.Match(prefix+item.Key) {
+			patterns = append(patterns, pattern)
+		}
+	}
+	return client.WithSkipSyntax(ctx, patterns...)
 }

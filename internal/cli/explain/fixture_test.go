@@ -97,7 +97,7 @@ func (f *fixture) write(reason string, pairs ...string) uint64 {
 		}
 		txn.Then = append(txn.Then, op)
 	}
-	result, err := f.admin.Txn(client.WithReason(f.t.Context(), reason), txn)
+	result, err := f.admin.Txn(client.WithReason(client.WithForce(f.t.Context()), reason), txn)
 	must(f.t, err)
 	return result.Revision
 }
@@ -108,7 +108,7 @@ func (f *fixture) roll(now bool) {
 	policy := client.ChannelPolicy{Layers: []string{"base/", "prod/"}}
 	_, err := f.admin.SetChannel(f.t.Context(), "shop", "live", policy, client.ChannelWriteOptions{})
 	must(f.t, err)
-	_, err = f.admin.StartRollout(f.t.Context(), "shop", "live", client.StartOptions{Now: now})
+	_, err = f.admin.StartRollout(client.WithForce(f.t.Context()), "shop", "live", client.StartOptions{Now: now})
 	must(f.t, err)
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,7 +18,7 @@ const previewTimeout = 5 * time.Second
 type rolloutStartOptions struct {
 	rolloutWaitOptions
 	client.StartOptions
-	noWait, yes, dryRun bool
+	noWait, dryRun bool
 }
 
 func rolloutStartCommand(env *command.Env) *cobra.Command {
@@ -37,9 +36,9 @@ with ! marks a change of a shared layer that another channel hasn't run, or a va
 it has withdrawn. --dry-run prints all fields on standard output, warns of a full quota, and
 starts nothing.
 
-A warning names a layer that loses all its keys, and a terminal then asks first. Another
-names the withdrawn or undone changes that the rollout brings back. With --now, a terminal
-asks for those too.
+The store refuses a start that would harm readers, such as with a layer without keys, or with
+all changes of an undone release. --dry-run then fails too. --force overrides the refusal,
+unless a merged file would start to break its schema.
 
 ` + waitHelp,
 		Example: `  conclave rollout start pay live
@@ -55,7 +54,7 @@ asks for those too.
 	cmd.Flags().BoolVar(&opts.Now, "now", false, "skip the steps: every reader gets the release at once")
 	cmd.Flags().StringVar(&opts.Reason, "reason", "", "one line that describes the change, for its approver")
 	cmd.Flags().BoolVar(&opts.noWait, "no-wait", false, "return once the rollout has started")
-	cmd.Flags().BoolVar(&opts.yes, "yes", false, "don't ask before a start that may harm readers, such as with an emptied layer or a withdrawn change")
+	command.ObsoleteFlag(cmd, "yes")
 	cmd.Flags().BoolVar(&opts.dryRun, "dry-run", false, "print all merged fields that would change, and start nothing")
 	command.RevealFlag(env, cmd)
 	cmd.MarkFlagsMutuallyExclusive("check", "no-wait")
@@ -69,16 +68,12 @@ func runRolloutStart(ctx context.Context, env *command.Env, opts *rolloutStartOp
 		return opts.showDryRun(ctx, env)
 	}
 	begin := func(ctx context.Context, c *client.Client, channel *client.Channel) (*client.Channel, error) {
-		revision, risks := opts.showPreview(ctx, env, c, channel)
-		if err := opts.confirm(env, c, risks); err != nil {
-			return nil, err
-		}
-		return opts.start(ctx, env, c, revision)
+		return opts.start(ctx, env, c, opts.showPreview(ctx, env, c, channel))
 	}
 	return opts.follow(ctx, env, !opts.noWait, begin)
 }
 
-// showDryRun prints all changes and warnings of a rollout.
+// showDryRun prints all changes and warnings of a rollout. It fails if a node would refuse the start.
 func (o *rolloutStartOptions) showDryRun(ctx context.Context, env *command.Env) error {
 	ctx, cancel, c, err := env.Connect(ctx)
 	if err != nil {
@@ -101,18 +96,16 @@ func (o *rolloutStartOptions) showDryRun(ctx context.Context, env *command.Env) 
 	if err := p.showAll(changes); err != nil {
 		return err
 	}
-	p.warnOfEmptyLayers()
 	p.warnOfLimits(ctx)
+	err = c.CheckRollout(ctx, o.namespace, o.name, o.StartOptions)
+	switch {
+	case errors.Is(err, client.CodeHarmful), errors.Is(err, client.CodeSchema):
+		return err
+	case err != nil: // A reviewer may lack the permission to start.
+		env.Warnf("can't tell whether the store would refuse the start: %s", command.Message(err))
+	}
 	o.warnOfWithdrawn(env, c, o.StartOptions)
 	return nil
-}
-
-// rolloutRisks are the findings of a preview that need a confirmation.
-type rolloutRisks struct {
-	// emptied are the layers that lose all their keys.
-	emptied []string
-	// breaksShortForm is set if renders that name only the channel work on the stable release, but not afterwards.
-	breaksShortForm bool
 }
 
 // showPreview prints the first changes of a rollout, and its warnings about layers. It returns the revision of the
@@ -121,16 +114,16 @@ type rolloutRisks struct {
 // The start then names the revision that the preview read, so that it rolls out what the user saw.
 func (o *rolloutStartOptions) showPreview(
 	ctx context.Context, env *command.Env, c *client.Client, channel *client.Channel,
-) (revision uint64, risks rolloutRisks) {
+) (revision uint64) {
 	ctx, cancel := context.WithTimeout(ctx, min(previewTimeout, env.Timeout/2))
 	defer cancel()
 	p, err := newPreview(ctx, env, snapshotReader{c, o.namespace}, channel, o.StartOptions)
 	if err != nil {
 		// The start itself reports a release or revision that doesn't exist.
 		if !errors.Is(err, client.CodeNoRelease) && !errors.Is(err, client.CodePruned) {
-			env.Warnf("can't show what the rollout changes, or whether it empties a layer: %s", command.Message(err))
+			env.Warnf("can't show what the rollout changes: %s", command.Message(err))
 		}
-		return 0, rolloutRisks{}
+		return 0
 	}
 	p.showLayers()
 	changes, err := p.changes(ctx)
@@ -140,45 +133,7 @@ func (o *rolloutStartOptions) showPreview(
 	if err != nil {
 		env.Warnf("can't show what the rollout changes: %s", command.Message(err))
 	}
-	risks.emptied = p.warnOfEmptyLayers()
-	risks.breaksShortForm = p.candidate.refused && !p.stable.refused && channel.Stable != ""
-	// The readers have run the previous release, and going back must be quick.
-	isRisky := len(risks.emptied) > 0 || risks.breaksShortForm
-	if isRisky && p.returnsToPrevious(ctx) {
-		risks = rolloutRisks{}
-	}
-	return p.candidate.revision, risks
-}
-
-// confirm asks before a rollout takes a risk, and before --now gives a withdrawn change to every reader at once.
-// It asks only on a terminal; a script just gets the warnings.
-func (o *rolloutStartOptions) confirm(env *command.Env, c *client.Client, risks rolloutRisks) error {
-	if o.yes || !command.IsTerminal(env.Stdin) || !command.IsTerminal(env.Stderr) {
-		return nil
-	}
-	if risks.breaksShortForm {
-		question := fmt.Sprintf("Roll out %s, although readers that name only channel %s can't read it?", o.Release, o.name)
-		if env.Ask(question) != nil {
-			return errors.New("no rollout was started: omit --release, or pass --yes")
-		}
-	}
-	if len(risks.emptied) > 0 {
-		question := fmt.Sprintf("Roll out channel %s without any key of %s?", o.name, strings.Join(risks.emptied, " and "))
-		if env.Ask(question) != nil {
-			return errors.New("no rollout was started: restore those keys, or pass --yes")
-		}
-	}
-	if !o.Now {
-		return nil
-	}
-	bringsBackWithdrawn := o.warnOfWithdrawn(env, c, o.StartOptions)
-	if !bringsBackWithdrawn {
-		return nil
-	}
-	if env.Ask(fmt.Sprintf("Give them to every reader of channel %s at once?", o.name)) != nil {
-		return errors.New("no rollout was started: restore those keys, omit --now, or pass --yes")
-	}
-	return nil
+	return p.candidate.revision
 }
 
 // start starts the rollout. shownRevision, unless 0, is the revision of the previewed keys. The rollout takes those,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/format/exchange"
+	"github.com/conclave-dev/conclave/internal/format/layered"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -46,50 +47,6 @@ func (f File) TypeOver(stored *client.Entry) string {
 	return cmp.Or(f.MediaType, stored.Type)
 }
 
-// CheckSyntax returns the mistakes in a file, without a node. If isSensitive is set, they name no field.
-func (f File) CheckSyntax(isSensitive bool) []Finding {
-	if f.SkipSyntax {
-		return nil
-	}
-	f.MediaType = f.TypeOver(nil)
-	severity := Strict
-	parseErr := new(document.Workspace).CheckFile(f.Part)
-	// A merge skips an empty file, but a program that gets it as stored can't parse it as JSON.
-	isEmptyJSON := document.FileFormat(f.Part) == document.JSON && document.IsEmptyFile(f.Part)
-	if parseErr != nil || isEmptyJSON {
-		severity = Invalid
-	}
-
-	var findings []Finding
-	add := func(mistake *document.DecodeError) {
-		findings = append(findings, Finding{Severity: severity, Key: f.Key, Message: f.Name + ", " + mistake.Error()})
-	}
-	for _, mistake := range exchange.CheckKey(f.Key, f.Value, f.MediaType) {
-		if isSensitive {
-			mistake = mistake.WithoutNames()
-		}
-		add(mistake)
-	}
-	if severity == Invalid && len(findings) == 0 {
-		add(&document.DecodeError{Line: 1, Reason: unreadableReason(parseErr)})
-	}
-	if len(findings) == 0 {
-		return nil
-	}
-	if note := exchange.SkipNote(f.Key, f.Value, f.MediaType); note != "" {
-		findings = append(findings, Finding{Severity: Warning, Key: f.Key, Message: f.Name + " " + note})
-	}
-	return findings
-}
-
-// unreadableReason says why no reader can use a file. parseErr is nil for an empty JSON file.
-func unreadableReason(parseErr error) string {
-	if parseErr == nil {
-		return "the file is empty, which is not JSON; write {}"
-	}
-	return withoutNames(parseErr).Error()
-}
-
 // readFiles reads the stored entries of the input's keys, and fills p.files.
 func (p *prediction) readFiles(ctx context.Context) error {
 	keys := make([]string, len(p.in.Files))
@@ -109,29 +66,53 @@ func (p *prediction) readFiles(ctx context.Context) error {
 // checkFiles checks each file alone. It returns the values to validate against their schemas.
 func (p *prediction) checkFiles() []value {
 	var values []value
-	for _, file := range p.in.Files {
-		stored := p.store.entries[file.Key]
-		file.MediaType = file.TypeOver(stored)
-		for _, finding := range file.CheckSyntax(p.env.Hides(file.Key)) {
-			p.add(finding.Severity, finding.Key, "%s", finding.Message)
-			if finding.Severity == Invalid {
-				p.broken[file.Key] = true
-			}
+	for _, input := range p.in.Files {
+		file := p.files[input.Key]
+		var stored *document.Part
+		if entry := p.store.entries[file.Key]; entry != nil {
+			stored = new(partOf(entry))
 		}
-		if p.broken[file.Key] {
-			continue // A violation would only repeat the syntax error.
-		}
-		if stored != nil && document.Empties(partOf(stored), file.Part) {
-			p.add(Strict, file.Key, "%s: key %q has fields, but its new value is empty; %s",
-				file.Name, file.Key, document.EmptiedRemedy)
-		}
+		p.checkFile(stored, file)
 		becomesBlank := stored != nil && !isBlank(stored.Value) && isBlank(file.Value)
 		if becomesBlank && document.FileFormat(file.Part) == "" {
-			p.add(Warning, file.Key, "%s: the value would be empty; unless you meant that, check what produced the value", file.Name)
+			p.add(Advice, file.Key, "%s: the value would be empty; unless you meant that, check what produced the value", file.Name)
 		}
-		values = append(values, value{Part: file.Part, cause: file.Key})
+		if !p.broken[file.Key] { // A violation would only repeat the syntax error.
+			values = append(values, value{Part: file.Part, cause: file.Key})
+		}
 	}
 	return values
+}
+
+// checkFile applies the node's rules to a file, and adds advice on what programs may read differently. stored is nil
+// for a new key.
+func (p *prediction) checkFile(stored *document.Part, file *File) {
+	p.finder.CheckFile(stored, file.Part)
+	// A node must take every dialect of properties and dotenv. A pipeline can name its own in --skip-syntax.
+	if len(p.finder.Advice) > 0 && (stored == nil || p.finder.Workspace.Mistake(*stored) == nil) {
+		p.finder.Harms, p.finder.Advice = p.finder.Advice, nil
+	}
+	isReported := len(p.finder.Harms)+len(p.finder.Advice) > 0
+	p.collect(func(harm layered.Harm) (cause, message string) { return file.Key, p.describe(harm) })
+	if file.SkipSyntax {
+		return
+	}
+	mistakes := exchange.CheckKey(file.Key, file.Value, file.MediaType)
+	p.broken[file.Key] = len(mistakes) > 0 && p.finder.Workspace.Mistake(file.Part) != nil
+	for _, mistake := range mistakes {
+		if p.env.Hides(file.Key) {
+			mistake = mistake.WithoutNames()
+		}
+		if !isReported {
+			p.add(Advice, file.Key, "%s, %v", file.Name, mistake)
+		}
+	}
+	if len(mistakes) == 0 {
+		return
+	}
+	if note := exchange.SkipNote(file.Key, file.Value, file.MediaType); note != "" {
+		p.add(Advice, file.Key, "%s %s", file.Name, note)
+	}
 }
 
 func isBlank(value []byte) bool { return len(bytes.TrimSpace(value)) == 0 }

@@ -71,14 +71,14 @@ func (p *prediction) readImport(ctx context.Context, entry Import) ([]File, erro
 		key := entry.Prefix + name
 		at := slices.IndexFunc(tree, func(f client.TreeFile) bool { return f.Path == name })
 		if at < 0 {
-			p.reportUnread(entry, Invalid, fmt.Sprintf("its stable release has no file %q; correct keys", name))
+			p.reportUnread(entry, Error, fmt.Sprintf("its stable release has no file %q; correct keys", name))
 			return nil, nil
 		}
 		isSensitiveSource := func(source string) bool {
 			return path.Base(source) == name && sensitive.Covers(entry.Namespace, source)
 		}
 		if slices.ContainsFunc(rendered.Sources, isSensitiveSource) && !p.env.Sensitive.Covers(p.in.Namespace, key) {
-			p.add(Invalid, key, "file %q of %s is sensitive, but key %q is not; import it under a sensitive prefix",
+			p.add(Error, key, "file %q of %s is sensitive, but key %q is not; import it under a sensitive prefix",
 				name, entry.Source(), key)
 			return nil, nil
 		}
@@ -97,13 +97,13 @@ func (p *prediction) readImport(ctx context.Context, entry Import) ([]File, erro
 func (p *prediction) reportRefusal(entry Import, err error) error {
 	switch {
 	case command.Denied(err): // A node also denies a misspelled channel, unless the caller may read the whole namespace.
-		p.reportUnread(entry, Strict, "you may not read it, or it doesn't exist; check both names, and use credentials that read its layers")
+		p.reportUnread(entry, Error, "you may not read it, or it doesn't exist; check both names, and use credentials that read its layers")
 	case errors.Is(err, client.CodeNoChannel):
-		p.reportUnread(entry, Invalid, "it doesn't exist, or has no layers; check both names")
+		p.reportUnread(entry, Error, "it doesn't exist, or has no layers; check both names")
 	case errors.Is(err, client.ErrNotFound):
-		p.reportUnread(entry, Invalid, fmt.Sprintf("its stable release has none of the files %q; correct keys", entry.Keys))
+		p.reportUnread(entry, Error, fmt.Sprintf("its stable release has none of the files %q; correct keys", entry.Keys))
 	case command.IsPermanentRejection(err):
-		p.reportUnread(entry, Strict, command.Message(err))
+		p.reportUnread(entry, Error, command.Message(err))
 	default:
 		return err
 	}
@@ -113,7 +113,7 @@ func (p *prediction) reportRefusal(entry Import, err error) error {
 // reportUnread adds the finding for an import whose source doesn't give its files.
 func (p *prediction) reportUnread(entry Import, severity Severity, cause string) {
 	if entry.HasSourceInInput {
-		p.add(Warning, entry.Prefix, "the import of %s was not checked; check again once this input has rolled out its files",
+		p.add(Advice, entry.Prefix, "the import of %s was not checked; check again once this input has rolled out its files",
 			entry.Source())
 		return
 	}

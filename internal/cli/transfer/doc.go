@@ -6,7 +6,7 @@
 //	export.go           export
 //	format.go           the --format flag
 //	import.go           import: reading the source, the steps and the summary
-//	import_check.go     warnings, and the checks of --strict
+//	import_check.go     warnings, and the refusal of a nested import
 //	import_compare.go   comparing the source with the store
 //	import_refusals.go  the dry runs that find the refused keys
 //	import_batch.go     writing in one transaction, or in batches

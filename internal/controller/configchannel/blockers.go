@@ -12,28 +12,22 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// Two things can keep changed keys from their rollout: a layer that has lost all its keys, and the channel of
-// spec.after. This file observes both. Each comparison uses the keys at Keys.Revision, which is also the revision
+// Two things can keep changed keys from their rollout: the store's refusal, and the channel of
+// spec.after. This file observes the latter. Each comparison uses the keys at Keys.Revision, which is also the revision
 // that a start rolls out.
 
-// readBlockers sets EmptiedLayers, MatchesPrevious and After.
+// readBlockers sets Refusal, MatchesPrevious and After.
 func (r *reconciler) readBlockers(ctx context.Context, state *channelState) (err error) {
 	o := &r.observed
-	o.EmptiedLayers = nil
+	r.readRefusal(ctx)
 	o.MatchesPrevious = false
 	o.After, err = r.readOtherChannel(ctx)
-	if err != nil || o.MatchesStable {
+	if err != nil || o.MatchesStable || o.Resource.Spec.After == "" {
 		return err
 	}
 	own := new(store.Channel)
 	if o.Channel != nil {
 		own = o.Channel
-	}
-	if o.EmptiedLayers, err = r.emptiedLayers(ctx, own, state.keys.emptyPrefixes); err != nil {
-		return err
-	}
-	if len(o.EmptiedLayers) == 0 && o.Resource.Spec.After == "" {
-		return nil
 	}
 	previous, err := r.compare(ctx, own.Previous, r.observedPrefixes)
 	o.MatchesPrevious = previous.isEqual
@@ -45,24 +39,6 @@ func (r *reconciler) readBlockers(ctx context.Context, state *channelState) (err
 	}
 	o.After.Overridden, err = r.cachedOverriddenFields(ctx, own.Stable, state)
 	return err
-}
-
-// emptiedLayers returns those of the channel's empty layers that have keys in its stable release.
-func (r *reconciler) emptiedLayers(ctx context.Context, own *store.Channel, empty []string) ([]string, error) {
-	var emptied []string
-	for _, layer := range own.Policy.Layers {
-		if !slices.Contains(empty, layer) {
-			continue
-		}
-		stable, err := r.compare(ctx, own.Stable, []string{layer})
-		if err != nil {
-			return nil, err
-		}
-		if stable.differingKey != "" {
-			emptied = append(emptied, layer)
-		}
-	}
-	return emptied, nil
 }
 
 // readOtherChannel reads the channel of spec.after. A missing or forbidden channel is no error, because it must

@@ -1,11 +1,12 @@
 package configchannel
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
 	"iter"
-	"slices"
+	"path"
 	"strings"
 	"time"
 
@@ -30,8 +31,6 @@ type keySummary struct {
 	clusterID string
 	// newestByOthers is the highest revision of an existing key that a ConfigSet didn't write.
 	newestByOthers uint64
-	// emptyPrefixes lists the listed prefixes that have no key.
-	emptyPrefixes []string
 }
 
 // readKeys returns a summary of the current keys. It reads their values only if a key was written or deleted
@@ -45,7 +44,6 @@ func readKeys(
 	}
 	if current.revisionsHash == previous.revisionsHash {
 		previous.Revision = current.Revision
-		previous.emptyPrefixes = current.emptyPrefixes
 		return previous, nil
 	}
 	current, err = scanKeys(ctx, s, prefixes, true /* withValues */)
@@ -79,17 +77,19 @@ func scanKeys(
 	// changes only the first.
 	writes, content := sha256.New(), sha256.New()
 	options := store.ListOptions{Values: withValues, ReadOptions: store.ReadOptions{Standing: &readMeta}}
-	summary.emptyPrefixes = slices.Clone(prefixes)
+	firstSet := ""
 	for entry, err := range listAtOneRevision(store.WithSensitive(ctx, &sensitivePrefixes), s, prefixes, options) {
 		if err != nil {
 			return summary, err
 		}
 		summary.Count++
-		hasEntry := func(prefix string) bool { return strings.HasPrefix(entry.Key, prefix) }
-		summary.emptyPrefixes = slices.DeleteFunc(summary.emptyPrefixes, hasEntry)
+		summary.IsProtected = summary.IsProtected || path.Base(entry.Key) == remedy.ProtectKey
 		summary.Newest = max(summary.Newest, entry.Revision)
 		if !strings.HasPrefix(entry.Author, remedy.ConfigSetAuthor) {
 			summary.newestByOthers = max(summary.newestByOthers, entry.Revision)
+		} else {
+			firstSet = cmp.Or(firstSet, entry.Author)
+			summary.HasSeveralSets = summary.HasSeveralSets || entry.Author != firstSet
 		}
 		sensitive := sensitivePrefixes.Covers(s.Namespace, entry.Key)
 		_, _ = fmt.Fprintf(writes, "%q %d %t\n", entry.Key, entry.Revision, sensitive)

@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// A ConfigChannel may never start a rollout of the keys: a layer has lost all its keys, or the
+// A ConfigChannel may never start a rollout of the keys: the store refuses its start, or the
 // change has failed in the channel of its spec.after. A pipeline should end then, and not at its timeout.
 
 // readBlocker returns the verdict on keys for which a channel starts no rollout until somebody acts. It returns the
@@ -29,7 +29,7 @@ func (o *observed) readBlocker(
 		return none, nil
 	}
 	switch {
-	case readyReason(first) == v1.ReasonLayerEmptied:
+	case readyReason(first) == v1.ReasonLayerEmptied, readyReason(first) == v1.ReasonRolloutRefused:
 		return configsync.Reasonf(v1.ReasonKeysRefused, "ConfigChannel %s: %s", first.Name, readyMessage(first)), nil
 	case readyReason(first) == v1.ReasonAfterWithdrawn:
 		// No ConfigChannel owns the channel that withdrew the change, so no retry comes.

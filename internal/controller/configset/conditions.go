@@ -27,7 +27,7 @@ import (
 // ConfigMap or a taken prefix, may end as the deploy tool applies its other resources.
 var permanentFailures = []string{
 	v1.ReasonSchemaViolation, v1.ReasonDataInvalid, v1.ReasonTooLarge, v1.ReasonKeysInTheWay,
-	v1.ReasonKeyNotSensitive, v1.ReasonForbidden, v1.ReasonStoreRefused,
+	v1.ReasonKeyNotSensitive, v1.ReasonForbidden, v1.ReasonStoreRefused, v1.ReasonHarmfulChange,
 }
 
 // mistakes are the reasons of a verdict that stall the ConfigSet after configsync.MistakeGrace. The first three repeat

@@ -13,7 +13,7 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// A failed ConfigSet is tried again once a period. This file has the two exceptions.
+// A failed ConfigSet is tried again once a period. This file has the exceptions.
 
 // In units of Options.Period:
 const (
@@ -30,6 +30,8 @@ type retries struct {
 	subject string
 	// deniedSince is when the ConfigSet began to lack a permission or a sensitive prefix, or the zero time.
 	deniedSince time.Time
+	// refusedSince is when the store first refused a merge with another layer, or the zero time.
+	refusedSince time.Time
 	// refusal is why the store refused the keys even without their old schemas. Each such attempt costs revisions, so
 	// the next one waits for backoff, until nextDetach.
 	refusal    error

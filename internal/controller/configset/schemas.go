@@ -178,6 +178,9 @@ func (o *observed) planDeclaredSchema(ctx context.Context, s *configsync.Store, 
 	}
 	change.wanted = schema.Document
 	o.dataFailure, o.isSpecInvalid = o.validate(ctx, schema, keys)
+	if err := schema.CheckKeywords(change.stored); err != nil && o.dataFailure.Reason == "" && !o.mustForce() {
+		o.dataFailure, o.isSpecInvalid = configsync.Reasonf(v1.ReasonDataInvalid, "%v.", err), true
+	}
 	if o.dataFailure.Reason == "" {
 		change.warnings = schema.Warnings()
 	}

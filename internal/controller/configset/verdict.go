@@ -164,7 +164,7 @@ func (o *observed) verdictWithoutKeys(ready configsync.ConditionReason, all []de
 		return ready
 	case len(all) > 0:
 		return deliveryCondition(o.set, ready, all[0])
-	case o.isSpecInvalid && ready == o.dataFailure:
+	case o.isSpecInvalid && ready == o.dataFailure, o.harms != nil:
 		// Flux applies no further commit while it waits for a resource, and only a commit can correct the spec.
 		return configsync.Reasonf(v1.ReasonKeysRefused, "%s", ready.Message)
 	case o.awaitsSourceRelease:

@@ -268,9 +268,9 @@ func TestChannelRefusesEmptiedLayer(t *testing.T) {
 	first := e.inStore("prod").Rollout.ID
 	for _, data := range []string{"base/a: one, staging/s: one, production/p: one", "staging/s: one, prod/p: one"} {
 		set := e.push(data)
-		e.wait("app", 1, "would lose all their keys")
+		e.wait("app", 1, "would lose all its keys")
 		e.equal("the status with "+data, e.awaitFinalStatus(set), kstatus.FailedStatus)
-		e.await(e.prod, "LayerEmptied", "keep a file with a comment", "conclave rollout start")
+		e.await(e.prod, "LayerEmptied", "keep a file with a comment", "add the annotation")
 		e.await(e.push(firstKeys), "Delivered")
 	}
 	e.equal("prod's last rollout", e.inStore("prod").Rollout.ID, first)
@@ -281,7 +281,7 @@ func TestChannelRefusesEmptiedLayer(t *testing.T) {
 	// A person empties the layer on purpose.
 	const withoutProd = "base/a: one, staging/s: one"
 	set := e.await(e.push(withoutProd), "KeysRefused", "app/prod/")
-	e.startByHand("prod")
+	e.force(e.await(e.prod, "LayerEmptied", "app/prod/"))
 	e.promote("prod")
 	e.await(set, "Delivered")
 

@@ -179,7 +179,7 @@ func (s *fixture) awaitKeys(namespace, want string) {
 
 func (s *fixture) put(namespace, key, value string) {
 	s.t.Helper()
-	_, err := s.store.Put(s.t.Context(), namespace, key, []byte(value), store.PutOptions{
+	_, err := s.store.Put(store.WithForce(s.t.Context()), namespace, key, []byte(value), store.PutOptions{
 		Type: "text/plain", IdempotencyKey: store.NewIdempotencyKey(),
 	})
 	must(s.t, err)

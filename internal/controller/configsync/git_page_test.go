@@ -60,7 +60,7 @@ func TestGitPagePipeline(t *testing.T) {
 	eu.readProd(t)
 	run("echo 'db: {pool: 0}' > config/prod/app.yaml", 0, "")
 	run(check, 2, "/db/pool")
-	run(deploy, 8, "")
+	run(deploy, 1, "/db/pool")
 	run("conclave get shop app/prod/app.yaml --endpoint http://"+us.address, 0, "db.prod")
 }
 

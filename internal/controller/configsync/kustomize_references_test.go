@@ -24,7 +24,7 @@ var notRenamed = map[string][]string{
 		"pod/topologySpreadConstraints", "recovery/quorumLoss", "store",
 	},
 	"ConfigSet": {
-		"data", "dataFrom/prefix", "mediaTypes", "message", "namespace", "prefix", "schemas",
+		"data", "dataFrom/prefix", "mediaTypes", "message", "namespace", "prefix", "schemas", "skipSyntax",
 		// An import usually names the channel of another team's kustomization.
 		"imports",
 		// kustomize can't follow a path through the keys of a map.

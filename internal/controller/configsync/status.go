@@ -78,6 +78,8 @@ func Explain(err error) ConditionReason {
 		return Reasonf(v1.ReasonStoreUnavailable, "%s", cmp.Or(storeErr.Detail, storeErr.Title))
 	case storeErr.Code == store.CodeSchema:
 		return Reasonf(v1.ReasonSchemaViolation, "%s", storeErr.Detail)
+	case storeErr.Code == store.CodeHarmful:
+		return Reasonf(v1.ReasonHarmfulChange, "%s", describeHarms(storeErr))
 	case storeErr.Code == store.CodeRenderConflict:
 		return Reasonf(v1.ReasonRenderFailed, "%s", storeErr.Detail)
 	case storeErr.Code != "" && !storeErr.Retryable && storeErr.Outcome == store.Rejected:

@@ -63,7 +63,8 @@ func TestConfigSetRecordsFieldWarningsOnce(t *testing.T) {
 		// Somebody undoes the change by hand, so the operator makes it again.
 		for key := range change.After {
 			if old, existed := change.Before[key]; existed {
-				_, err = s.store.Put(t.Context(), s.pay, prefix+key, []byte(old), store.PutOptions{Type: "application/json"})
+				_, err = s.store.Put(store.WithForce(t.Context()), s.pay, prefix+key, []byte(old),
+					store.PutOptions{Type: "application/json"})
 				must(t, err)
 			} else {
 				s.drop(s.pay, prefix+key)

@@ -107,6 +107,14 @@ func (s DeclaredSchema) Warnings() []string {
 	return warnings
 }
 
+// CheckKeywords returns an error if the schema has a misspelled keyword that the stored schema, if any, lacks.
+func (s DeclaredSchema) CheckKeywords(stored []byte) error {
+	if mistakes := schemalint.NearMisses(s.Document, stored); len(mistakes) > 0 {
+		return fmt.Errorf("%s: %s", schemaField(s.Name), strings.Join(mistakes, "; "))
+	}
+	return nil
+}
+
 // largeValidationMu lets only one validation at a time use much memory.
 var largeValidationMu sync.Mutex
 

@@ -23,9 +23,30 @@ func AssumedBaseOf(folder string) string {
 	return FolderOf(strings.TrimSuffix(folder, "/")) + assumedBase + "/"
 }
 
+// AssumedBaseAround returns the innermost base/ that contains a key, and the parent of that folder. base is "" if there
+// is none.
+func AssumedBaseAround(key string) (parent, base string) {
+	at := strings.LastIndex("/"+key, "/"+assumedBase+"/")
+	if at < 0 {
+		return "", ""
+	}
+	return key[:at], key[:at] + assumedBase + "/"
+}
+
 // LooksLikeBase reports whether a folder has one of UsualBaseNames, in any letter case.
 func LooksLikeBase(folder string) bool {
 	return slices.Contains(UsualBaseNames, strings.ToLower(path.Base(folder)))
+}
+
+// overriddenByBase returns the layer that a last layer named base/ would override, or "". Only a sibling counts, and no
+// other usual name of a base, because global/ or shared/ may be last on purpose.
+func overriddenByBase(layers []string) string {
+	for _, layer := range layers[:max(len(layers)-1, 0)] {
+		if AssumedBaseOf(layer) == layers[len(layers)-1] && !LooksLikeBase(layer) {
+			return layer
+		}
+	}
+	return ""
 }
 
 // MaxBaseKeys is the number of keys beyond which BaseFinder.List may give up.

@@ -2,7 +2,8 @@
 //
 // It promises a bounded number of warnings, each one line of ASCII, and none for extensions such as x-order.
 //
-// It never refuses a schema, because the specification allows unknown keywords.
+// It never counts an unknown keyword as a mistake, because the specification allows those. The exception is a near miss
+// of a keyword that checks values, such as requierd.
 //
 // The node, the command line and the operator call it wherever they take a schema.
 package schemalint

@@ -15,12 +15,14 @@ var (
 		unevaluatedProperties propertyNames allOf anyOf oneOf not if then else contentSchema`)
 	// schemaMaps have an object as their value, which maps any names to schemas.
 	schemaMaps = strings.Fields(`properties patternProperties dependentSchemas dependencies $defs definitions`)
+	// assertions are the other keywords that check a value.
+	assertions = strings.Fields(`type enum const required dependentRequired
+		minimum maximum exclusiveMinimum exclusiveMaximum multipleOf minLength maxLength pattern
+		minItems maxItems uniqueItems minContains maxContains minProperties maxProperties $ref`)
 	// keywords are those of all supported drafts.
-	keywords = slices.Concat(applicators, schemaMaps, strings.Fields(`type enum const required dependentRequired
-		minimum maximum exclusiveMinimum exclusiveMaximum multipleOf minLength maxLength pattern format
-		minItems maxItems uniqueItems minContains maxContains minProperties maxProperties
+	keywords = slices.Concat(applicators, schemaMaps, assertions, strings.Fields(`format
 		title description default examples deprecated readOnly writeOnly contentEncoding contentMediaType
-		$schema $id id $ref $anchor $dynamicRef $dynamicAnchor $recursiveRef $recursiveAnchor $vocabulary $comment`))
+		$schema $id id $anchor $dynamicRef $dynamicAnchor $recursiveRef $recursiveAnchor $vocabulary $comment`))
 	// annotations are the extensions of editors, OpenAPI and chart catalogs that lack the prefix x-. Nobody expects
 	// them to check a value.
 	annotations = strings.Fields(`markdownDescription enumDescriptions markdownEnumDescriptions deprecationMessage
@@ -86,4 +88,27 @@ func suggest(schema map[string]any, name string) string {
 		return fmt.Sprintf("did you mean %q?", meant)
 	}
 	return `put a field under "properties", or start an annotation's name with x-`
+}
+
+// checkingKeywords are the keywords whose misspelling is refused. Everyday words are one letter away from the
+// shortest ones, as note is from not, and when from then.
+var checkingKeywords = slices.DeleteFunc(slices.Concat(applicators, schemaMaps, assertions), func(keyword string) bool {
+	return slices.Contains([]string{"not", "if", "then", "else"}, keyword)
+})
+
+// misspelledKeyword returns the keyword that an unknown name of a schema evidently means, or "". A name next to the
+// keyword itself means something else, and so does an object where the keyword takes none.
+func misspelledKeyword(schema map[string]any, name string) string {
+	_, isObject := schema[name].(map[string]any)
+	for _, keyword := range checkingKeywords {
+		// Comparing the lengths first keeps a schema with thousands of unknown names cheap.
+		if len(name) > len(keyword)+2 || len(keyword) > len(name)+2 || !remedy.IsTypo(name, keyword) {
+			continue
+		}
+		takesObject := slices.Contains(applicators, keyword) || slices.Contains(schemaMaps, keyword)
+		if _, isPresent := schema[keyword]; !isPresent && (takesObject || !isObject) {
+			return keyword
+		}
+	}
+	return ""
 }

@@ -18,19 +18,40 @@ const warningsMax = 8
 
 // Warnings describes the unknown keywords of a schema that compiles. It names only the first place of each keyword.
 func Warnings(schemaJSON []byte) []string {
-	decoder := json.NewDecoder(bytes.NewReader(schemaJSON))
-	decoder.UseNumber()
-	var root map[string]any
-	if decoder.Decode(&root) != nil {
-		return nil // The schemas true and false have no keywords.
-	}
-	l := &linter{referenced: map[string]bool{}, reported: map[string]bool{}}
-	l.collectReferences(root)
-	l.checkSchema(root, nil, nil)
+	l := lint(schemaJSON)
 	if more := len(l.reported) - len(l.warnings); more > 0 {
 		return append(l.warnings, fmt.Sprintf("the schema has more unknown keywords (%d)", more))
 	}
 	return l.warnings
+}
+
+// NearMisses describes the misspelled keywords of a schema, except those that the stored schema has too. storedJSON
+// may be nil.
+func NearMisses(schemaJSON, storedJSON []byte) (mistakes []string) {
+	found := lint(schemaJSON).nearMisses
+	if len(found) == 0 {
+		return nil
+	}
+	stored := lint(storedJSON).nearMisses
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		if stored[name] == "" && len(mistakes) < warningsMax {
+			mistakes = append(mistakes, found[name])
+		}
+	}
+	return mistakes
+}
+
+// lint checks all keywords of a schema.
+func lint(schemaJSON []byte) *linter {
+	l := &linter{referenced: map[string]bool{}, reported: map[string]bool{}, nearMisses: map[string]string{}}
+	decoder := json.NewDecoder(bytes.NewReader(schemaJSON))
+	decoder.UseNumber()
+	var root map[string]any
+	if decoder.Decode(&root) == nil { // The schemas true and false have no keywords.
+		l.collectReferences(root)
+		l.checkSchema(root, nil, nil)
+	}
+	return l
 }
 
 // HasOnlyUnknownKeywords reports whether a JSON object has members, of which none is a keyword.
@@ -43,12 +64,14 @@ func HasOnlyUnknownKeywords(schemaJSON []byte) bool {
 	return len(root) > 0 && !slices.ContainsFunc(keywords, isPresent)
 }
 
-// linter holds the state of one call of Warnings.
+// linter holds the state of one call of lint.
 type linter struct {
 	// referenced has each name in the path of a $ref. It is true if a path ends with the name.
 	referenced map[string]bool
 	reported   map[string]bool
 	warnings   []string
+	// nearMisses describes the first place of each misspelled keyword.
+	nearMisses map[string]string
 }
 
 // collectReferences fills l.referenced. A $ref may point into an unknown keyword, as in #/components/schemas/port,
@@ -107,6 +130,10 @@ func (l *linter) checkSchema(value any, path, missing []string) {
 			l.checkReferenced(members, append(path, name), missing)
 		case !isExtension(name):
 			l.report(name, path, func() string { return suggest(schema, name) })
+			if meant := misspelledKeyword(schema, name); meant != "" && l.nearMisses[name] == "" {
+				l.nearMisses[name] = fmt.Sprintf("the schema's keyword %+.60q at %s is misspelled, so it checks nothing; write %q, or start an annotation's name with x-",
+					name, describePlace(path), meant)
+			}
 		}
 	}
 }
@@ -133,14 +160,18 @@ func (l *linter) report(name string, path []string, advice func() string) {
 	if isRepeat || len(l.warnings) == warningsMax {
 		return
 	}
-	place := "the top level"
-	if len(path) > 0 {
-		var pointer strings.Builder
-		for _, token := range path {
-			pointer.WriteString("/" + jsonpointer.Escape(token))
-		}
-		place = fmt.Sprintf("%+.160q", pointer.String())
+	l.warnings = append(l.warnings, fmt.Sprintf("the schema's keyword %+.60q at %s is unknown, so it checks nothing; %s",
+		name, describePlace(path), advice()))
+}
+
+// describePlace names a path within a schema.
+func describePlace(path []string) string {
+	if len(path) == 0 {
+		return "the top level"
 	}
-	l.warnings = append(l.warnings,
-		fmt.Sprintf("the schema's keyword %+.60q at %s is unknown, so it checks nothing; %s", name, place, advice()))
+	var pointer strings.Builder
+	for _, token := range path {
+		pointer.WriteString("/" + jsonpointer.Escape(token))
+	}
+	return fmt.Sprintf("%+.160q", pointer.String())
 }

@@ -43,7 +43,10 @@
 //	rollout_action.go  promote, withdraw and the other actions on a rollout
 //	rollout_start.go   the start of a rollout, and its release
 //	approval.go        who may approve a rollout, or change a channel that has approvers
-//	syntax.go          the warning for a written file that doesn't parse
+//	refusal.go         the refusal of a harmful change, and its override
+//	refusal_write.go   the harms of a write
+//	refusal_start.go   the harms of a rollout's start
+//	meaning.go         the warnings for a value that its writer probably doesn't mean
 //	fields.go          the check for field warnings
 //	fields_limits.go   the keys and the memory that such a check may take
 //	fields_writes.go   the field warnings of each kind of write and dry run

@@ -2,6 +2,7 @@ package gate
 
 import (
 	"slices"
+	"time"
 
 	"github.com/conclave-dev/conclave/internal/format/layered"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -11,7 +12,11 @@ import (
 // This file bounds the keys that a field check lists, and the memory that it takes.
 
 const (
-	// maxFieldChecks limits the field checks that run at once.
+	// warningBudget is how long the response to a write waits for its warnings. The write is already applied, and a
+	// client that hears nothing would send it again, or report its outcome as unknown. A parser can't be interrupted, so
+	// the file that is being parsed is finished.
+	warningBudget = 500 * time.Millisecond
+	// maxFieldChecks limits the checks of fields and of merged files that run at once.
 	maxFieldChecks = 2
 	// maxFieldKeys limits the keys that one check lists, whether the caller may read them or not.
 	maxFieldKeys = 10_000

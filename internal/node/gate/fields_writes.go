@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/internal/remedy"
@@ -58,7 +57,7 @@ func (c *Call) warnOfFields(ctx context.Context, revisionNumber uint64) {
 	}
 }
 
-// warnOfPutFields adds the field warnings of a put's dry run at a revision.
+// warnOfPutFields adds the field warnings of a put that follows a revision.
 func (c *Call) warnOfPutFields(ctx context.Context, revision uint64, put config.Put) {
 	if check := c.newFieldCheck(put.Namespace, revision); check != nil {
 		check.addOperation(operationOf(put))
@@ -105,17 +104,15 @@ func (c *Call) findFields(ctx context.Context, view *config.View, txn config.Txn
 	if check == nil {
 		return
 	}
-	for _, o := range c.chosenBranch(ctx, view, txn) {
+	branch := txn.Then
+	if len(txn.Else) > 0 && !view.Holds(&txn) {
+		branch = txn.Else
+	}
+	for _, o := range branch {
 		check.addOperation(o)
 	}
-	warnings := check.run(ctx)
-	// The store merges an overlay with its stored base, and so misses that the transaction repairs the base.
-	found.Findings = slices.DeleteFunc(found.Findings, func(f config.Finding) bool {
-		isRepaired := check.isChanged(f.OtherKey) && check.isValid[overlayOfBase{base: f.OtherKey, overlay: f.Key}]
-		return isRepaired && strings.HasPrefix(f.Message, config.OverlayFinding)
-	})
 	var fields []config.Finding
-	for _, warning := range warnings {
+	for _, warning := range check.run(ctx) {
 		finding := config.Finding{Kind: FindingField, Warning: true, Key: warning.cause}
 		// An editor shows a finding at its key and line, so finding.Key must be a key that the transaction changes.
 		if warning.Key == warning.cause {
@@ -123,11 +120,10 @@ func (c *Call) findFields(ctx context.Context, view *config.View, txn config.Txn
 		} else {
 			finding.OtherKey, finding.Message = warning.Key, warning.String()
 		}
-		// The store itself finds an overlay that breaks the schema of its namesake.
-		isFromStore := func(other config.Finding) bool {
-			return other.Key == warning.Key && other.Message == warning.Text
+		isHarm := func(other config.Finding) bool {
+			return other.Kind == FindingHarm && other.Key == warning.Key && other.Line == warning.Line
 		}
-		if !slices.ContainsFunc(found.Findings, isFromStore) {
+		if !slices.ContainsFunc(found.Findings, isHarm) {
 			fields = append(fields, finding)
 		}
 	}
@@ -138,20 +134,6 @@ func (c *Call) findFields(ctx context.Context, view *config.View, txn config.Txn
 			Message: "this and further field warnings were left out; use conclave check"}
 	}
 	found.Findings = append(found.Findings, fields[:min(room, len(fields))]...)
-}
-
-// chosenBranch returns the operations that a transaction's dry run has inspected.
-func (c *Call) chosenBranch(ctx context.Context, view *config.View, txn config.Txn) []config.Operation {
-	if len(txn.If) == 0 || len(txn.Else) == 0 {
-		return txn.Then
-	}
-	get := config.Operation{Kind: config.OperationGet, Key: txn.If[0].Key}
-	conditions := config.Txn{Namespace: txn.Namespace, If: txn.If, Then: []config.Operation{get}}
-	tested, _ := c.gate.store.Inspect(ctx, view, conditions, nil) // The whole transaction has passed.
-	if slices.ContainsFunc(tested.Findings, func(f config.Finding) bool { return f.Kind == config.FindingConflict }) {
-		return txn.Else
-	}
-	return txn.Then
 }
 
 func operationOf(put config.Put) config.Operation {

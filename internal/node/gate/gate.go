@@ -57,8 +57,10 @@ type Gate struct {
 	requests, streams atomic.Int64
 	// bodies and replies count bytes. parsers counts the requests that parse stored values.
 	bodies, replies, parsers *semaphore.Weighted
-	// fieldChecks limits the field checks in progress.
+	// fieldChecks limits the checks of fields and of merged files in progress.
 	fieldChecks *semaphore.Weighted
+	// fileChecks limits the writes that parse their files.
+	fileChecks *semaphore.Weighted
 	// reverts limits the reverts in progress.
 	reverts *semaphore.Weighted
 	// shortfalls lets one request at a time build a table of a namespace's released versions.
@@ -111,6 +113,7 @@ func New(o Options) (*Gate, error) {
 		shortfalls: semaphore.NewWeighted(1),
 
 		fieldChecks: semaphore.NewWeighted(maxFieldChecks),
+		fileChecks:  semaphore.NewWeighted(maxFileChecks),
 	}, nil
 }
 

@@ -78,6 +78,9 @@ func (c *Call) warnOfMeaning(revisionNumber uint64) {
 func (c *Call) warnOfValue(around *surroundings, value document.Part) int {
 	old, _ := around.view.GetAt(around.namespace, value.Key, around.revision-1) // Pruned history counts as no value.
 	mistakes := c.probableMistakes(writtenValue{Part: value, surroundings: around, old: old})
+	if c.emptiesPlainValue(around.namespace, old, value) {
+		mistakes = append(mistakes, "is empty now; "+emptiedValueRemedy)
+	}
 	for _, mistake := range mistakes {
 		c.request.ReplyHeader.Add("Conclave-Warning", fmt.Sprintf("key %+.100q %s", value.Key, mistake))
 	}
@@ -99,11 +102,31 @@ func (c *Call) findMistakes(view *config.View, txn config.Txn, found *Inspection
 	for _, key := range keys {
 		old := view.Get(txn.Namespace, key)
 		value := writtenValue{Part: puts[key], surroundings: around, old: old}
+		if c.emptiesPlainValue(txn.Namespace, old, value.Part) {
+			found.Add(config.Finding{Kind: config.FindingRender, Warning: true, Key: key,
+				Message: "the value would be empty; " + emptiedValueRemedy})
+		}
 		for _, mistake := range c.probableMistakes(value) {
 			found.Add(config.Finding{Kind: config.FindingRender, Warning: true, Key: key, Message: "the key " + mistake})
 		}
 	}
 }
+
+// emptiedValueRemedy ends each warning about an emptied value that has no structured format.
+const emptiedValueRemedy = "unless you meant that, check what produced the value"
+
+// emptiesPlainValue reports whether a value without a structured format, such as a password, is blank, although the
+// entry that it replaces has content. A caller that may not read the key must learn nothing about the old value, so
+// every blank value counts for that caller.
+func (c *Call) emptiesPlainValue(namespace string, old *config.Entry, value document.Part) bool {
+	if !isBlank(value.Value) || document.IsEmptyFile(value) {
+		return false
+	}
+	hadContent := old != nil && !isBlank(old.Value)
+	return hadContent || !c.May(access.Need{Right: access.Read, Namespace: namespace, Name: value.Key})
+}
+
+func isBlank(value []byte) bool { return len(bytes.TrimSpace(value)) == 0 }
 
 // probableMistakes describes what is suspect about a value. Each text completes a sentence that starts with the key.
 func (c *Call) probableMistakes(w writtenValue) (mistakes []string) {

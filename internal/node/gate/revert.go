@@ -81,7 +81,7 @@ func (c *Call) Revert(ctx context.Context, r config.Revert) (config.Result, erro
 	if err != nil && !mayBeReplay {
 		return config.Result{}, problem.NotApplied(err)
 	}
-	return writeValues(ctx, c, r, c.gate.store.Revert)
+	return writeOldValues(ctx, c, r, c.gate.store.Revert)
 }
 
 // TryRevert is the dry run of Revert. It returns the changes that Revert would make now.

@@ -3,7 +3,10 @@ package httpapi
 import (
 	"net/http"
 	"net/url"
+	"regexp"
+	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/skipsyntax"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -46,4 +49,44 @@ func readReason(header http.Header) (string, error) {
 		return "", problem.Malformed.Because("Conclave-Reason: %v; send one short line of UTF-8", err)
 	}
 	return reason, nil
+}
+
+var validForce = regexp.MustCompile(`^(true|false|[0-9a-f]{12})$`)
+
+// readForce reads the header Conclave-Force.
+func readForce(header http.Header) (string, error) {
+	force := strings.Join(header["Conclave-Force"], ",")
+	if force != "" && !validForce.MatchString(force) {
+		return "", problem.Malformed.Because("Conclave-Force is %.40q; send true, or the digest of a refusal", force)
+	}
+	return force, nil
+}
+
+// Limits of Conclave-Skip-Syntax, because each pattern is matched against each key of a transaction.
+const (
+	maxSkipPatterns     = 100
+	maxSkipPatternBytes = 1024
+)
+
+// readSkipSyntax reads the header Conclave-Skip-Syntax, which lists percent-encoded patterns.
+func readSkipSyntax(header http.Header) (skipsyntax.Patterns, error) {
+	list := strings.Join(header["Conclave-Skip-Syntax"], ",")
+	if list == "" {
+		return nil, nil
+	}
+	var patterns skipsyntax.Patterns
+	for _, item := range strings.Split(list, ",") {
+		pattern, err := url.PathUnescape(strings.TrimSpace(item))
+		if err == nil {
+			err = patterns.Add(pattern)
+		}
+		if err != nil {
+			return nil, problem.Malformed.Because("Conclave-Skip-Syntax has %.80q: %v", item, err)
+		}
+		if len(patterns) > maxSkipPatterns || len(pattern) > maxSkipPatternBytes {
+			return nil, problem.Malformed.Because("Conclave-Skip-Syntax takes %d patterns of up to %d bytes; name their folder",
+				maxSkipPatterns, maxSkipPatternBytes)
+		}
+	}
+	return patterns, nil
 }

@@ -85,12 +85,13 @@ func TestPutRetrySurvivesAChangeOfTheType(t *testing.T) {
 	}
 }
 
-func TestJoinedLinesWarnInWritesAndRenders(t *testing.T) {
+func TestJoinedLinesAreRefusedOrWarnedOf(t *testing.T) {
 	for name, joined := range map[string]string{
 		"a.yaml": "# prodhost: db", "a.env": "A=1B=2", "a.conf": "# prodlisten 80;",
 	} {
 		a := newAPI(t, nil)
-		a.do(upload("prod/"+name, textfile.FormType, joined)).wantWarning(t, "curl -T")
+		a.do(upload("prod/"+name, textfile.FormType, joined)).wantHarms(t, "form prod/"+name)
+		a.do(forced(upload("prod/"+name, textfile.FormType, joined))).wantWarning(t, "curl -T")
 		for _, query := range []string{"", "&format=tree", "&key=" + name} {
 			a.do(request{method: "GET", target: "/v1/render/pay?prefix=prod/" + query}).wantWarning(t, "curl -T")
 		}
@@ -112,12 +113,12 @@ func TestWriteWarningsFitTheBufferOfNginx(t *testing.T) {
 	long := strings.Repeat("я", 200)
 	var puts, keywords []string
 	for i := range 8 {
-		puts = append(puts, putOp(fmt.Sprint(long, i), "application/yaml", "a: b: c"))
+		puts = append(puts, putOp(fmt.Sprint(long, i, ".yaml"), "application/yaml", fmt.Sprint(long, i, ".yaml")))
 		keywords = append(keywords, fmt.Sprintf(`"%s%d":1`, long, i))
 	}
 	schema := jsonPut("/v1/schemas/web/"+long, "{"+strings.Join(keywords, ",")+"}")
 	// The second put of the schema responds without a call of WriteHeader.
-	for _, q := range []request{jsonPost("/v1/txn", `{"namespace":"pay",`+thenOps(puts...)+`}`), schema, schema} {
+	for _, q := range []request{txnPost(thenOps(puts...)), schema, schema} {
 		got := send(t, a.serve(), q)
 		got.wantWarning(t, "more warnings don't fit")
 		var header strings.Builder

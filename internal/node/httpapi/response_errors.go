@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/internal/node/staleness"
 	"github.com/conclave-dev/conclave/internal/remedy"
@@ -61,6 +62,9 @@ type problemBody struct {
 	CurrentETag string `json:"currentETag,omitempty"`
 	// Errors lists the schema violations.
 	Errors []client.Violation `json:"errors,omitempty"`
+	// Harms lists the first harms of a refused change, and Digest identifies all of them.
+	Harms  []client.Harm `json:"harms,omitempty"`
+	Digest string        `json:"digest,omitempty"`
 	// OldestRevision is the oldest readable revision. It is set if the requested revision is pruned.
 	OldestRevision uint64 `json:"oldestRevision,omitempty"`
 	Revision       uint64 `json:"revision"`
@@ -122,6 +126,9 @@ func (p *problemBody) addSpecifics(r *http.Request, kind *problem.Kind, err erro
 		p.CurrentETag = etag(conflict.Current, formRaw)
 	}
 	p.describeMismatch(r, err)
+	if refusal, ok := errors.AsType[*gate.HarmError](err); ok {
+		p.addHarms(refusal)
+	}
 	if pruned, ok := errors.AsType[*config.PrunedError](err); ok {
 		p.OldestRevision = pruned.Oldest
 	}
@@ -130,6 +137,22 @@ func (p *problemBody) addSpecifics(r *http.Request, kind *problem.Kind, err erro
 	}
 	if invalid, ok := errors.AsType[*config.InvalidError](err); ok && kind == problem.Invalid {
 		p.Code = "invalid_" + strings.ReplaceAll(invalid.What, " ", "_")
+	}
+}
+
+// maxListedHarms limits the harms in a response.
+const maxListedHarms = 20
+
+func (p *problemBody) addHarms(refusal *gate.HarmError) {
+	p.Digest = refusal.Digest
+	for _, harm := range refusal.Harms[:min(len(refusal.Harms), maxListedHarms)] {
+		listed := client.Harm{Rule: harm.Rule, Key: harm.Key, Line: harm.Line, Field: harm.Field, Message: harm.String()}
+		if len(harm.Sources) > 1 && harm.Rule != remedy.RuleRenamed {
+			for _, source := range harm.Sources {
+				listed.Sources = append(listed.Sources, source.Key)
+			}
+		}
+		p.Harms = append(p.Harms, listed)
 	}
 }
 

@@ -40,27 +40,22 @@ func TestSyntaxWarningHidesUnreadableAndSensitiveNames(t *testing.T) {
 }
 
 func TestEmptiedWarningHidesUnreadableOldValue(t *testing.T) {
-	for _, c := range []struct{ key, content string }{
-		{"password", "hunter2"},
-		{"a.yaml", "a: 1"},
-	} {
-		bubble.Test(t, func(t *testing.T) {
-			// warnings returns the warnings for a write that empties the key.
-			warnings := func(old string, rights ...access.Right) string {
-				a := newEnforcedAPI(t, rights...)
-				a.put(c.key, old)
-				got := a.app(writeOf(c.key, ""))
-				got.want(t, 200, "-")
-				return strings.Join(got.header.Values("Conclave-Warning"), "|")
-			}
-			ofContent, ofBlank := warnings(c.content, access.Write, access.Read), warnings(" ", access.Write, access.Read)
-			if !strings.Contains(ofContent, "is empty now") || ofBlank != "" {
-				t.Errorf("%s with read: got %q after content and %q after a blank, want only the first", c.key, ofContent, ofBlank)
-			}
-			ofContent, ofBlank = warnings(c.content, access.Write), warnings(" ", access.Write)
-			if ofContent != ofBlank {
-				t.Errorf("%s without read: got %q after content and %q after a blank, want the same", c.key, ofContent, ofBlank)
-			}
-		})
-	}
+	bubble.Test(t, func(t *testing.T) {
+		// warnings returns the warnings for a write that empties the key.
+		warnings := func(old string, rights ...access.Right) string {
+			a := newEnforcedAPI(t, rights...)
+			a.put("password", old)
+			got := a.app(writeOf("password", ""))
+			got.want(t, 200, "-")
+			return strings.Join(got.header.Values("Conclave-Warning"), "|")
+		}
+		ofContent, ofBlank := warnings("hunter2", access.Write, access.Read), warnings(" ", access.Write, access.Read)
+		if !strings.Contains(ofContent, "is empty now") || ofBlank != "" {
+			t.Errorf("with read: got %q after content and %q after a blank, want only the first", ofContent, ofBlank)
+		}
+		ofContent, ofBlank = warnings("hunter2", access.Write), warnings(" ", access.Write)
+		if ofContent != ofBlank {
+			t.Errorf("without read: got %q after content and %q after a blank, want the same", ofContent, ofBlank)
+		}
+	})
 }

@@ -74,7 +74,7 @@ func TestLayersDeveloperRollsOutStaging(t *testing.T) {
 		{"promote", "completed", "second"},
 		{"undo", "undone", "first"},
 	} {
-		action := rolloutOf("staging", `"`+step.action+`"`)
+		action := forced(rolloutOf("staging", `"`+step.action+`"`)) // The second start repeats a withdrawn change.
 		e.refused("viewer", action, 403, "lacks write")
 		e.ok(developer, action).wantText(t, `"state":"`+step.state+`"`)
 		e.ok(developer, render).wantText(t, step.served)
@@ -102,7 +102,7 @@ func TestLayersIgnoreOtherEnvironment(t *testing.T) {
 	e.ok("admin", jsonPut(stagingChannel, `{"approvers":["group:pay"]}`))
 	e.ok(developer, writeOf("staging/k", "new"))
 	e.ok("admin", jsonPut("/v1/releases/pay/whole", "{}"))
-	e.ok("admin", rolloutOf("staging", `"start","release":"whole","now":true`))
+	e.ok("admin", forced(rolloutOf("staging", `"start","release":"whole","now":true`)))
 	approval := rolloutOf("staging", `"approve"`)
 	approval.header = append(approval.header, fmt.Sprintf(`If-Match: "%d"`, e.store.Revision()))
 	e.refused(developer, approval, 403, "changed staging/k")
@@ -146,7 +146,7 @@ func TestLayersChange(t *testing.T) {
 	e.refused("admin", setLayers(`"base/","prod/"`), 409, "can't add the layer")
 
 	e.ok("admin", jsonPut("/v1/releases/pay/whole", "{}"))
-	e.ok("admin", rolloutOf("prod", `"start","release":"whole"`))
+	e.ok("admin", forced(rolloutOf("prod", `"start","release":"whole"`)))
 	e.refused("admin", setLayers(""), 409, "is rolling out")
 	e.ok("admin", rolloutOf("prod", `"promote"`))
 	e.ok("admin", setLayers(""))

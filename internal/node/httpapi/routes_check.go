@@ -58,6 +58,7 @@ func (h *Handler) postCheck(w http.ResponseWriter, r *http.Request, to target) e
 	for _, f := range inspection.Findings {
 		body := client.Finding{
 			Kind:     string(f.Kind),
+			Rule:     f.Rule,
 			Severity: "error",
 			Key:      f.Key,
 			OtherKey: f.OtherKey,

@@ -47,11 +47,12 @@ func TestACheckPredictsTheWriteAndTheRender(t *testing.T) {
 	const yaml, text = "application/yaml", "text/plain"
 	for _, c := range []struct{ body, want string }{
 		{thenOps(putOp("app/a.yaml", yaml, "a: 1\n---\nb: 2\n")), ""},
-		{thenOps(putOp("app/a.yaml", yaml, "a: 1\nb: c: d\nx: 1\n")), "syntax error app/a.yaml 2:5"},
-		{thenOps(putOp("app/a.yaml", yaml, "a:\n\tb: 1\n")), "syntax error app/a.yaml 2:1"},
-		{thenOps(putOp("app/a.yaml", yaml, "a: 1\na: 2\n")), "syntax error app/a.yaml 2:0"},
-		{thenOps(putOp("app/a", "application/json", "{\n \"é\": 1,\n \"é2\" 2}")), "syntax error app/a 3:7"},
-		{thenOps(putOp("app/a", "application/json", "")), "syntax error app/a 1:1"},
+		{thenOps(putOp("app/a.yaml", yaml, "a: 1\nb: c: d\nx: 1\n")), "harm error app/a.yaml 2:5"},
+		{thenOps(putOp("app/a.yaml", yaml, "a:\n\tb: 1\n")), "harm error app/a.yaml 2:1"},
+		{thenOps(putOp("app/a.yaml", yaml, "a: 1\na: 2\n")), "harm error app/a.yaml 2:0"},
+		{thenOps(putOp("app/a", "application/json", "{\n \"é\": 1,\n \"é2\" 2}")), "harm error app/a 3:7"},
+		{thenOps(putOp("app/a", "application/json", "")), "harm error app/a 1:0"},
+		{thenOps(putOp("app/a", "application/json", "[1,]")), "syntax error app/a 1:4"},
 		{thenOps(putOp("app/db", text, "x")), "render error app/db 0:0 app/db/password"},
 		{thenOps(putOp("app/db/password/old", text, "x")), "render error app/db/password/old 0:0 app/db/password"},
 		{thenOps(putOp("app/n", text, "x"), putOp("app/n/m", text, "x")), "render error app/n/m 0:0 app/n"},
@@ -90,7 +91,7 @@ func TestACheckPredictsTheWriteAndTheRender(t *testing.T) {
 func TestACheckReadsAFileByItsName(t *testing.T) {
 	got := newAPI(t, nil).
 		do(checkPost(thenOps(putOp("a.toml", "text/plain", "a = 1\nb = = 2\n"), putOp("b.yaml", "text/plain", "a: \"x\n"))))
-	if found := brief(decoded[sdk.CheckResult](t, got)); found != "syntax error a.toml 2:5; syntax error b.yaml 1:4" {
+	if found := brief(decoded[sdk.CheckResult](t, got)); found != "harm error a.toml 2:5; harm error b.yaml 1:4" {
 		t.Error(found)
 	}
 }
@@ -103,7 +104,7 @@ func TestADryRunOfAPutKeepsItsStatusAndWarns(t *testing.T) {
 		body    string
 		warning string
 	}{
-		"é":       {201, "{\n]", `key "\u00e9", line 2, column 1: invalid JSON`},
+		"é":       {201, "{\n// a\n}", `key "\u00e9", line 2, column 1: invalid JSON`},
 		"typed/a": {422, "{\n\"x\": 1}", `key "typed/a", line 2: /x is not allowed`},
 	} {
 		got := send(t, a.serve(), jsonPut("/v1/kv/pay/"+url.PathEscape(key)+"?dry-run=1", want.body))

@@ -21,7 +21,7 @@ const (
 )
 
 func (e environments) rollOutNow(channel string) {
-	e.ok("admin", rolloutOf(channel, `"start","now":true`))
+	e.ok("admin", forced(rolloutOf(channel, `"start","now":true`)))
 }
 
 func (e environments) setProdLayers(list string) {
@@ -138,7 +138,7 @@ func TestShortFormGetsNewLayersOnlyByRollout(t *testing.T) {
 			}
 			e.setProdLayers(change.layers)
 			want("base/,prod/", prodSecret)
-			e.ok("admin", rolloutOf("prod", `"start"`)).wantText(t, `"state":"running"`)
+			e.ok("admin", forced(rolloutOf("prod", `"start"`))).wantText(t, `"state":"running"`)
 			want("base/,prod/", prodSecret)
 			e.ok("admin", rolloutOf("prod", `"promote"`))
 			want(change.header, change.value)
@@ -154,7 +154,7 @@ func TestShortFormRefusesReleaseWithoutItsLayers(t *testing.T) {
 	e.ok("admin", jsonPut("/v1/channels/pay/wide", `{"layers":["base/","prod/","staging/"]}`))
 	e.rollOutNow("wide")
 	for release, says := range map[string]string{"whole": "records no layers", e.stable("wide"): "records other layers"} {
-		e.ok("admin", rolloutOf("prod", `"start","now":true,"release":"`+release+`"`))
+		e.ok("admin", forced(rolloutOf("prod", `"start","now":true,"release":"`+release+`"`)))
 		e.refused("b", getOf(shortProd), 409, says)
 		e.refused(developer, getOf(shortProd), 403, "lacks read")
 		e.ok("b", getOf(shortProd+prodLayers)).wantText(t, prodSecret)
@@ -219,7 +219,7 @@ func TestShortFormReaderGroups(t *testing.T) {
 
 	// Another order changes only the short form's document.
 	e.setProdLayers(`"prod/","base/"`)
-	e.ok("admin", rolloutOf("prod", `"start"`))
+	e.ok("admin", forced(rolloutOf("prod", `"start"`)))
 	report()
 	readers = table.Channel("pay", "prod")
 	readers.SeparateShortForm()

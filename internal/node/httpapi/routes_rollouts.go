@@ -86,7 +86,14 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 	if err := body.check(); err != nil {
 		return err
 	}
-	if err := body.admit(r, to); err != nil {
+	dryRun, err := readFlag(to.query, "dry-run")
+	if err != nil {
+		return err
+	}
+	if dryRun && body.Action != "start" {
+		return problem.Unsupported.Because("dry-run is supported only with the action start")
+	}
+	if err := body.admit(r, to, dryRun); err != nil {
 		return err
 	}
 	// admit may have used an old state of the channel, so check the permission again on the version that is
@@ -110,6 +117,9 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 			return nil, err
 		}
 		action := (*rollout.Action)(&body)
+		if dryRun {
+			return c, to.call.CheckStart(ctx, view, to.query.Get("prefix"), c, action)
+		}
 		next, err := to.call.Act(ctx, view, to.query.Get("prefix"), c, action)
 		if err == nil {
 			warning = to.call.WithdrawnWarning(ctx, view, c, action)
@@ -126,6 +136,9 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 	if warning != "" {
 		w.Header().Add("Conclave-Warning", warning)
 	}
+	if dryRun {
+		w.Header()["Conclave-Dry-Run"] = dryRunOn
+	}
 	return replyChannel(w, r, to, result)
 }
 
@@ -139,9 +152,9 @@ func (b *actionBody) permission() access.Right {
 
 // admit checks the action's permission. An approval also needs If-Match with the channel's revision, so that it
 // applies only to the rollout that the approver has reviewed.
-func (b *actionBody) admit(r *http.Request, to target) error {
+func (b *actionBody) admit(r *http.Request, to target, dryRun bool) error {
 	// pass and pending only notify the leader, and write nothing to the store.
-	changesStore := b.Action != "pass" && b.Action != "pending"
+	changesStore := b.Action != "pass" && b.Action != "pending" && !dryRun
 	to.call.SetAction(b.Action, changesStore)
 	err := prefixOrChannel.admitByLayers(r.Context(), to, b.permission())
 	if err != nil || b.Action != rollout.ActionApprove {

@@ -50,7 +50,7 @@ func TestStartAtRevisionReusesItsSuffixedRelease(t *testing.T) {
 	e.ok("b", start)
 	first := e.store.Current().Channel("pay", "prod").Rollout.Release.Name
 	e.ok("b", rolloutOf("prod", `"withdraw"`))
-	e.ok("b", start).wantText(t, `"release":"`+first+`"`, `"state":"running"`)
+	e.ok("b", forced(start)).wantText(t, `"release":"`+first+`"`, `"state":"running"`)
 }
 
 func TestReleaseLimitNamesTheLargestUser(t *testing.T) {

@@ -52,7 +52,8 @@ func TestWithdrawnReleaseStaysNearQuota(t *testing.T) {
 		bad := e.store.Current().Channel("pay", "prod").Rollout.Release.Name
 		for i := range 3 {
 			e.set("prod/other", fmt.Sprint(i))
-			if got := e.ok("b", rolloutOf("prod", `"start"`)).header.Get("Conclave-Warning"); !strings.Contains(got, bad) {
+			got := e.ok("b", forced(rolloutOf("prod", `"start"`))).header.Get("Conclave-Warning")
+			if !strings.Contains(got, bad) {
 				t.Errorf("start %d after %s: got the warning %q, want one of %s", i+1, reversal[1], got, bad)
 			}
 		}

@@ -293,6 +293,7 @@ func timeouts() []statusCase {
 func TestEveryStatusIsAnsweredAsDocumented(t *testing.T) {
 	tier.CI(t)
 	for _, one := range slices.Concat(successes(), clientErrorCases(), failures(), timeouts(), schemaCases(),
+		refusalCases(),
 		releaseCases(), channelCases(), allChannelsCases(), settingsCases(), purgeCases(), changeCases(),
 		pairsCases(), faultsEverywhere(), readMismatches(), accessCases(), accessErrorCases(t)) {
 		one.run(t)

@@ -8,7 +8,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
 )
 
-// EmptiedRemedy is the end of each warning about a file that had fields and is now empty.
+// EmptiedRemedy is the end of each message about a file that had fields and is now empty.
 const EmptiedRemedy = "check what produced it. To empty it on purpose, write a comment, or {} in JSON"
 
 // blanks are white space and the byte order mark.

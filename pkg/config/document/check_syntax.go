@@ -93,10 +93,6 @@ func childAt(n *tree.Node, token string) *tree.Node {
 	return nil
 }
 
-// WrittenBroken is part of the warning that a server sends if a written value doesn't parse (see
-// Workspace.Mistake). A client that has checked the value itself can recognize the warning by this text.
-const WrittenBroken = "was written, but doesn't parse as"
-
 // PlainlyParses reports whether a value is valid JSON or has no structured format, so that Workspace.Mistake
 // needn't parse it. The check builds no syntax tree.
 func PlainlyParses(p Part) bool {

@@ -45,6 +45,7 @@ func CheckSize(value []byte) error { return model.CheckValueSize(value) }
 //	Line   int // counts from 1; 0 if the error has no position
 //	Reason string
 //	Column int // counts characters from 1; 0 if unknown
+//	IsLimit bool // set if a file exceeds a limit of the parser, and may be valid
 //
 //	WithoutNames() *DecodeError // the error without the names of a file's fields
 type DecodeError = docmodel.DecodeError

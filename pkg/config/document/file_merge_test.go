@@ -1,9 +1,11 @@
 package document_test
 
 import (
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -158,18 +160,6 @@ func TestRenderValidatesMergedValue(t *testing.T) {
 		expect(keys(document.Env))
 		expect(w.RenderTree(layers, fileOptions{}))
 		expect(w.RenderFile([]document.Part{base, over}, fileOptions{Format: document.Env}))
-		if got := w.CheckOverlay(base, over, schema); (got != "") != breaks {
-			t.Errorf("%s: CheckOverlay gave %q", overlay, got)
-		}
-	}
-	for _, c := range [][3]string{
-		{"prod/flags/f", "base/flags/", "base/flags/f"}, {"shop/eu/f", "shop/base/", "shop/base/f"},
-		{"base/f", "base/", ""}, {"prod/f", "database/", ""},
-		{"prod/other", "base/flags/", ""}, {"pay/eu/f", "shop/base/", ""},
-	} {
-		if got := document.BaseKey(c[0], c[1]); got != c[2] {
-			t.Errorf("BaseKey(%q): got %q", c, got)
-		}
 	}
 }
 
@@ -233,4 +223,29 @@ func FuzzBoundedWork(f *testing.F) {
 			t.Fatal(err)
 		}
 	})
+}
+
+// One Merger serves all pairs, so the test also shows that no merge changes the base that it keeps.
+func TestMergerAgreesWithRenderFile(t *testing.T) {
+	texts := []string{
+		"db: {host: a, pool: 1}", "db: {pool: 2}", "db:", "db: null", "db: [1]", "[1]", "text", "# nothing", "db: [",
+		"x: &x {a: 1}\ndb: *x", "x: {a: 2}", "a: 1\n---\nb: 2",
+	}
+	merger := document.Merger{Workspace: new(document.Workspace)}
+	for _, base := range texts {
+		for _, overlay := range texts {
+			sources := files("base/a.yaml", base, "prod/a.yaml", overlay)
+			merged, err := merger.Merge(sources, true)
+			_, wantErr := renderFile(sources, fileOptions{})
+			if (err == nil) != (wantErr == nil) {
+				t.Errorf("%q over %q: got the error %v, want %v", overlay, base, err, wantErr)
+			}
+			want, wantErr := renderFile(sources, fileOptions{Format: document.JSON})
+			var gotValue, wantValue any
+			_, _ = json.Unmarshal(merged.JSON, &gotValue), json.Unmarshal(want.Bytes, &wantValue) // No text gives nil.
+			if wantErr == nil && !reflect.DeepEqual(gotValue, wantValue) {
+				t.Errorf("%q over %q: got %s, want %s", overlay, base, merged.JSON, want.Bytes)
+			}
+		}
+	}
 }

@@ -122,3 +122,10 @@ func TestTheGatewayServesTLSAndUsesNoTokenOfItsOwn(t *testing.T) {
 		writeFile(t, dir, "tls.key", "half written") // The last good pair stays in use.
 	}
 }
+
+func TestHarmfulWriteNeedsForce(t *testing.T) {
+	a := startStore(t, 1).startAdapter()
+	a.expect("PUT pay/app.json", `{"pool":`, "400 doesn't parse as json")
+	a.expect("GET pay/app.json", "", "404")
+	a.expect("PUT pay/app.json", `{"pool":`, "200 true", "Conclave-Force: true")
+}

@@ -13,6 +13,25 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
+func TestBackupRestoresForcedChanges(t *testing.T) {
+	tier.Long(t)
+	c := startCluster(t, 1, tokenFile(t)...)
+	cli := newBackupCLI(c)
+	c.awaitPut(c.nodes[0], "base/app.yaml", "db: {host: a}")
+	forced := map[string]string{"template.yaml": "a: {{ .B }", "prod/app.yaml": "db:"}
+	for key, value := range forced {
+		cli.expect(0, "overridden", "put", namespace, key, "--value", value, "--force")
+	}
+	cli.save(backupBucket)
+	for key := range forced {
+		c.put(c.nodes[0], key, "a: 1")
+	}
+	cli.expect(0, "", "backup", "restore", backupBucket, namespace, "--yes")
+	for key, value := range forced {
+		cli.expect(0, value, "get", namespace, key)
+	}
+}
+
 func TestBackupRestoresKeysIntoARunningStore(t *testing.T) {
 	tier.Long(t)
 	c := startCluster(t, 1, tokenFile(t)...)

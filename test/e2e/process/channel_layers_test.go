@@ -75,7 +75,8 @@ func TestWithdrawalNamesFieldThatBreaksSchema(t *testing.T) {
 	}
 	wantOutput(t, awaitOutput("accepted", "readers", "list"), namespace+" pod-0")
 
-	conclave("pool: hunter2", "put", namespace, "prod/db.yaml", "-")
+	// Only a placeholder gets past the check at the start.
+	conclave("pool: ${hunter2}", "put", namespace, "prod/db.yaml", "-")
 	conclave("", "rollout", "start", namespace, "prod", "--no-wait")
 	got := awaitOutput("withdrawn", "rollout", "status", namespace, "prod")
 	t.Log(got)

@@ -163,7 +163,7 @@ func (f *exampleFixture) startRollout(size int, options client.StartOptions) {
 	f.t.Helper()
 	f.write("prod/app.yaml", "application/yaml", fmt.Sprintf("pool-size: %d\n", size))
 	f.await("StartRollout", func() error {
-		_, err := f.admin.StartRollout(f.t.Context(), "pay", "live", options)
+		_, err := f.admin.StartRollout(client.WithForce(f.t.Context()), "pay", "live", options) // A size may return.
 		return err
 	})
 }

@@ -57,7 +57,7 @@ func (m markerCLI) fill() (first, second string) {
 	first = strings.TrimSpace(m.run("put NS app/url -", "public-1", ""))
 	m.run("put NS app/secrets/db -", secretValue+"-1", "")
 	m.run("put NS app/secrets/store -", binaryMarker, "")
-	m.run("put NS app/secrets/twice.json - --type text/plain", `{"`+secretValue+`": 1, "`+secretValue+`": 2}`, "")
+	m.run("put NS app/secrets/twice.json - --type text/plain --force", `{"`+secretValue+`": 1, "`+secretValue+`": 2}`, "")
 	m.run("put NS app/secrets/open/a - --type application/json", `{"`+secretValue+`": 1}`, "")
 	m.run("schema set NS app/secrets/closed/ -", `{"additionalProperties": false}`, "")
 	m.run("release create NS v1", "", "")

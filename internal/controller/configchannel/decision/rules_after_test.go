@@ -123,17 +123,27 @@ func TestAfterBlocksRetry(t *testing.T) {
 	})
 }
 
-func TestRulesOfEmptiedLayers(t *testing.T) {
-	emptied := all(keys("b"), func(o *decision.Observed) { o.EmptiedLayers = []string{"app/prod/"} })
-	reported := all(wasReady(v1.ReasonLayerEmptied), func(o *decision.Observed) { o.Status.Digest = "b" })
-	held := want{ready: "LayerEmptied", says: "keep a file with a comment in it, or run: conclave rollout start pay live"}
+func TestRulesOfRefusals(t *testing.T) {
+	refused := func(refusal decision.Refusal) func(*decision.Observed) {
+		refusal.Message = "The store says no."
+		return all(keys("b"), func(o *decision.Observed) { o.Refusal = refusal })
+	}
+	reported := func(reason string) func(*decision.Observed) {
+		return all(wasReady(reason), func(o *decision.Observed) { o.Status.Digest = "b" })
+	}
+	emptied, mayEnd := refused(decision.Refusal{HasEmptyLayer: true}), refused(decision.Refusal{Grace: time.Hour})
+	held := want{ready: "LayerEmptied", says: "No rollout starts. The store says no."}
 	checkRules(t, []rule{
 		{"no rollout starts", given{emptied}, held},
 		{"nor for failing readers", given{emptied, noReaderWorks}, held},
 		{"half of a change doesn't count", given{emptied, changedAgo(time.Second)}, want{ready: "Progressing"}},
-		{"the operator's restart keeps the reason", given{emptied, changedAgo(time.Second), reported}, held},
-		{"a return to the previous release starts", given{emptied, matchesPrevious}, starts},
+		{"a restart keeps the reason", given{emptied, changedAgo(time.Second), reported(v1.ReasonLayerEmptied)}, held},
 		{"a person's rollout counts", given{emptied, rollout("b", running, "a"), byPerson}, want{ready: "Progressing"}},
+		{"another harm", given{refused(decision.Refusal{})}, want{ready: "RolloutRefused", says: "says no"}},
+		{"another ConfigSet may end it", given{mayEnd, changedAgo(time.Minute)}, want{ready: "Progressing", says: "says no"}},
+		{"but not forever", given{mayEnd, changedAgo(time.Hour)}, want{ready: "RolloutRefused"}},
+		{"nor after a restart", given{mayEnd, changedAgo(time.Second), reported(v1.ReasonRolloutRefused)},
+			want{ready: "RolloutRefused"}},
 	})
 }
 

@@ -36,6 +36,8 @@ type DecodeError struct {
 	Reason string
 	// Column counts characters from 1. It is 0 if unknown.
 	Column int
+	// IsLimit is set if the value exceeds a limit of the parser. Its own program may read it all the same.
+	IsLimit bool
 }
 
 func (e *DecodeError) Error() string {
@@ -51,6 +53,11 @@ func BadDocument(reason string, args ...any) error { return BadLine(0, reason, a
 // BadLine returns a *DecodeError for a line.
 func BadLine(line int, reason string, args ...any) error {
 	return &DecodeError{Line: line, Reason: fmt.Sprintf(reason, args...)}
+}
+
+// OverLimit returns a *DecodeError for a value that exceeds a limit of the parser. line is 0 if unknown.
+func OverLimit(line int, reason string, args ...any) error {
+	return &DecodeError{Line: line, Reason: fmt.Sprintf(reason, args...), IsLimit: true}
 }
 
 // BadSyntax returns a syntax error as a *DecodeError.

@@ -68,7 +68,7 @@ func (d *YAMLDecoder) documents(value []byte) (documents []any, count int, err e
 // EachYAMLDocument parses a stream and calls visit for each document. It stops at the first error.
 func EachYAMLDocument(value []byte, visit func(root *yaml.Node) error) error {
 	if len(value) > docmodel.MaxYAMLBytes {
-		return docmodel.BadDocument("the limit for YAML is %d bytes, and it has %d", docmodel.MaxYAMLBytes, len(value))
+		return docmodel.OverLimit(0, "the limit for YAML is %d bytes, and it has %d", docmodel.MaxYAMLBytes, len(value))
 	}
 	if err := checkUTF8(value); err != nil {
 		return err

@@ -164,6 +164,9 @@ func (n *Node) inherit(from *Node, names map[string]bool) error {
 		sources = from.Children
 	}
 	for _, source := range sources {
+		if source.Kind != KindObject && source.Tag != "" { // The program may resolve a tag such as !include to a mapping.
+			return docmodel.OverLimit(int(source.Line), "a merge key (<<) needs a mapping")
+		}
 		if source.Kind != KindObject {
 			return docmodel.BadLine(int(source.Line), "a merge key (<<) needs a mapping")
 		}

@@ -1,0 +1,35 @@
+package command
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclave-dev/conclave/internal/remedy"
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+// ForceFlag adds --force to a command whose change a node may refuse as harmful.
+func ForceFlag(env *Env, cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&env.Force, "force", false, "make the change although it may harm readers; history records that")
+}
+
+// ObsoleteFlag adds a hidden flag without effect, so that the scripts of 0.12.0 keep running.
+func ObsoleteFlag(cmd *cobra.Command, name string) {
+	cmd.Flags().Bool(name, false, "has no effect")
+	_ = cmd.Flags().MarkHidden(name) // The flag exists.
+}
+
+// harmAdvice lists the harms of a refusal, and says how to override it.
+func harmAdvice(called *cobra.Command, harms []client.Harm) string {
+	var text strings.Builder
+	for _, harm := range harms {
+		text.WriteString("  " + escapeLine(harm.Message) + "\n")
+	}
+	isSyntax := func(harm client.Harm) bool { return harm.Rule == remedy.RuleSyntax }
+	if called.Flag("skip-syntax") != nil && slices.ContainsFunc(harms, isSyntax) {
+		text.WriteString("If a file is a template, name it in --skip-syntax. ")
+	}
+	return text.String() + remedies[client.CodeHarmful]
+}

@@ -1,0 +1,50 @@
+package schemacheck
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/format/layered"
+)
+
+// checkSchemaCoverage catches an overlay that escapes the schemas by a typo. The schema of base/app.yaml validates
+// prod/app.yaml after their merge, but nothing validates a misspelled prod/ap.yaml. It also sets UsesSchema and
+// HasStoredKey.
+func (p *prediction) checkSchemaCoverage(documents []layered.Document) {
+	isCovered := map[string]bool{}
+	isPaired := map[string]bool{}
+	for key := range p.files {
+		isCovered[key] = p.HasSchema(key)
+	}
+	for _, doc := range documents {
+		_, after := p.sources(doc)
+		for _, source := range after { // A merged document gets the schemas of its first source.
+			isCovered[source.Key] = isCovered[source.Key] || p.HasSchema(after[0].Key)
+			isPaired[source.Key] = isPaired[source.Key] || doc.IsPair
+		}
+	}
+	p.UsesSchema = slices.ContainsFunc(p.in.Files, func(f File) bool { return isCovered[f.Key] })
+	p.HasStoredKey = slices.ContainsFunc(p.in.Files, func(f File) bool { return p.store.entries[f.Key] != nil })
+
+	for _, doc := range documents {
+		baseLayer, base := doc.Stack.Layers[0], doc.Candidates[0]
+		isWithinBase := func(prefix string) bool { return strings.HasPrefix(prefix, baseLayer) }
+		baseLayerHasSchemas := p.HasSchema(baseLayer) || slices.ContainsFunc(p.Schemas, isWithinBase)
+		lacksBase := p.store.isListed(baseLayer) && !p.existsAfter(base) && !slices.Contains(p.in.Kept, base)
+		if !baseLayerHasSchemas || !lacksBase {
+			continue
+		}
+		for _, key := range doc.Candidates[1:] {
+			if p.files[key] != nil && !isCovered[key] && !isPaired[key] {
+				p.add(Advice, key, "no schema applies to key %q, because there is no %q to merge it with; check its name",
+					key, base)
+			}
+		}
+	}
+}
+
+// existsAfter reports whether a key is known to exist once the input is written.
+func (p *prediction) existsAfter(key string) bool {
+	_, exists := slices.BinarySearch(p.keysAfter, key)
+	return exists
+}

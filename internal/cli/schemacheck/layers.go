@@ -1,0 +1,87 @@
+package schemacheck
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/format/layered"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+// This file applies the rules for the start of a rollout. The stored keys stand in for the stable release. The rules
+// also apply to layers without a channel, because nothing else would protect their readers.
+
+// Stack is a list of layers that readers merge.
+type Stack = layered.Stack
+
+// distinctStacks removes the stacks without layers, and those with the same layers as an earlier one.
+func distinctStacks(stacks []Stack) []Stack {
+	var distinct []Stack
+	for _, stack := range stacks {
+		hasSameLayers := func(earlier Stack) bool { return slices.Equal(earlier.Layers, stack.Layers) }
+		if len(stack.Layers) > 0 && !slices.ContainsFunc(distinct, hasSameLayers) {
+			distinct = append(distinct, stack)
+		}
+	}
+	return distinct
+}
+
+// checkLayers checks the layers of each reader that the input declares or changes.
+func (p *prediction) checkLayers(storedChannels []Stack) {
+	for _, stack := range p.in.Stacks {
+		before := stack.Layers // An export has no first release, so its overlays may be empty.
+		if stack.Channel != "" {
+			before = p.store.releasedLayers[stack.Channel]
+		}
+		if len(before) > 0 && len(stack.Layers) > 0 && !slices.Equal(before, stack.Layers) {
+			p.add(Advice, before[0], "%s changes its layers from %q to %q; check the merged files",
+				stack.Reader, before, stack.Layers)
+		}
+		p.checkStack(stack, before)
+	}
+	for _, stack := range storedChannels {
+		isRedeclared := slices.ContainsFunc(p.in.Stacks, func(other Stack) bool { return other.Channel == stack.Channel })
+		isChanged := slices.ContainsFunc(stack.Layers, layered.SortedKeys(p.Deleted).HasUnder) ||
+			slices.ContainsFunc(p.in.Files, func(f File) bool { return stack.LayerIndex(f.Key) >= 0 })
+		if isChanged && !isRedeclared {
+			p.checkStack(stack, stack.Layers)
+		}
+	}
+}
+
+// checkStack compares a reader's layers with those that it had.
+func (p *prediction) checkStack(stack Stack, layersBefore []string) {
+	p.finder.CheckLayers(p.release(layersBefore, p.store.keys), p.release(stack.Layers, p.keysWithKept))
+	p.collect(func(harm layered.Harm) (cause, message string) { return harm.Key, stack.Reader + ": " + harm.String() })
+}
+
+// release returns some layers with their sorted keys. A layer that the caller may not list seems to have every key.
+func (p *prediction) release(layers []string, keys layered.SortedKeys) layered.Release {
+	return layered.Release{Layers: layers, Files: func(prefix string) iter.Seq[document.Part] {
+		found := []string{prefix}
+		if p.store.isListed(prefix) {
+			found = keys.Under(prefix)
+		}
+		return func(yield func(document.Part) bool) {
+			slices.Values(found)(func(key string) bool { return yield(document.Part{Key: key}) })
+		}
+	}}
+}
+
+// checkNames finds the files whose names differ between the layers of a stack.
+func (p *prediction) checkNames(documents []layered.Document) {
+	var stacks []Stack
+	merges := map[string][]layered.Merge{}
+	for _, doc := range documents {
+		id := strings.Join(doc.Stack.Layers, "\n")
+		if merges[id] == nil {
+			stacks = append(stacks, doc.Stack)
+		}
+		merges[id] = append(merges[id], p.mergeOf(doc))
+	}
+	for _, stack := range stacks {
+		p.finder.CheckNames(p.release(stack.Layers, p.keysWithKept), merges[strings.Join(stack.Layers, "\n")])
+		p.collect(func(harm layered.Harm) (cause, message string) { return harm.Key, p.describe(harm) })
+	}
+}

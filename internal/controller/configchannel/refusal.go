@@ -1,0 +1,56 @@
+package configchannel
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/remedy"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// The store refuses the start of a rollout that would harm readers. A dry run tells that in advance, so that the
+// refusal is reported even while the keys wait for something else.
+
+// readRefusal sets Refusal, if the keys still need a rollout. It ignores any other error, which must not stop the
+// checks of a running rollout, and which the start itself would report.
+func (r *reconciler) readRefusal(ctx context.Context) {
+	o := &r.observed
+	o.Refusal = decision.Refusal{}
+	if !o.MayStart() {
+		return
+	}
+	options := store.StartOptions{
+		ChannelWriteOptions: store.ChannelWriteOptions{Prefix: o.Resource.Spec.Prefix},
+		Revision:            o.Keys.Revision,
+		Revert:              slices.Contains(o.Status.StableDigests, o.Keys.Digest),
+	}
+	r.observeRefusal(r.store.CheckRollout(r.withOverrides(ctx), r.store.Namespace, o.Resource.Name, options))
+}
+
+// withOverrides returns the context for a start. A protected chart must deploy whatever plain Helm would.
+func (r *reconciler) withOverrides(ctx context.Context) context.Context {
+	if r.observed.Keys.IsProtected {
+		return store.WithForce(ctx)
+	}
+	return configsync.WithAnnotatedForce(ctx, r.observed.Resource)
+}
+
+// observeRefusal sets Refusal, and reports whether the error of a start or its dry run is one.
+func (r *reconciler) observeRefusal(err error) bool {
+	if !errors.Is(err, store.CodeHarmful) && !errors.Is(err, store.CodeSchema) {
+		return false
+	}
+	r.observed.Refusal = decision.Refusal{
+		Message:       configsync.Explain(err).Message,
+		HasEmptyLayer: configsync.BreaksRule(err, remedy.RuleEmptyLayer),
+	}
+	spansLayers := errors.Is(err, store.CodeSchema) ||
+		configsync.BreaksRule(err, remedy.RuleMerge, remedy.RuleLostSection, remedy.RuleRenamed)
+	if spansLayers && r.observed.Keys.HasSeveralSets {
+		r.observed.Refusal.Grace = configsync.CommitPeriods * r.observed.Quiet
+	}
+	return true
+}

@@ -1,0 +1,199 @@
+package layered
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
+	"github.com/conclave-dev/conclave/internal/remedy"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+// Merge has the sources of one merged file, before and after a change.
+type Merge struct {
+	Before, After []document.Part
+	// IsGuess is set if readers may merge further layers, or none.
+	IsGuess bool
+	// HidesBase is set if the first source must stay hidden from the writer, with the names of its fields.
+	HidesBase bool
+}
+
+// IsChanged reports whether the change touches a source.
+func (m Merge) IsChanged() bool { return !slices.EqualFunc(m.Before, m.After, IsSamePart) }
+
+// add records a harm of a merged file. If the base is hidden, the harm names only the last source.
+func (m Merge) add(f *HarmFinder, harm Harm, isNew bool) {
+	harm.Sources = m.After
+	if m.HidesBase {
+		harm = Harm{Rule: harm.Rule, Key: m.After[len(m.After)-1].Key, Sources: m.After[1:],
+			Text: "the file doesn't fit its base, so its readers would fail; for the details, ask somebody who may read the base"}
+	}
+	f.Add(harm, isNew)
+}
+
+// CheckMerge applies the rules for a merge that fails, or that loses a section. With wantsJSON, it returns the value
+// that the schemas of the first source must accept, or nil if there is none. Pass that to CheckSchemas.
+func (f *HarmFinder) CheckMerge(m Merge, wantsJSON bool) []byte {
+	isUnchecked := func(source document.Part) bool {
+		// Without a channel, nothing says that anybody merges a template.
+		return f.isBroken[source.Key] || document.IsEncrypted(source.Value) || (m.IsGuess && f.IsTemplate(source.Key))
+	}
+	if len(m.After) < 2 || slices.ContainsFunc(m.After, isUnchecked) {
+		return nil
+	}
+	merged, mistake := f.merge(&f.after, m.After, wantsJSON)
+	if mistake != nil {
+		if f.hidesAny(m.After) {
+			mistake = mistake.WithoutNames()
+		}
+		text := fmt.Sprintf("its merge with %q fails, so readers would get an error: %.400v", m.After[0].Key, mistake)
+		m.add(f, Harm{Rule: remedy.RuleMerge, Key: m.After[len(m.After)-1].Key, Text: text}, f.wasReadable(m))
+		return nil
+	}
+	for _, lost := range merged.Lost {
+		if lost.IsSection && !m.HidesBase {
+			f.addLostSection(m, lost)
+		}
+	}
+	return merged.JSON
+}
+
+// merge merges some sources. Values that aren't named like files are read in a render of their folders, where any value
+// may replace another.
+func (f *HarmFinder) merge(
+	merger *document.Merger, sources []document.Part, wantsJSON bool,
+) (document.Merged, *document.RenderError) {
+	if !IsNamedFile(sources[0].Key) {
+		if !wantsJSON {
+			return document.Merged{}, nil
+		}
+		return document.Merged{JSON: mergedKeyJSON(f.Workspace, sources)}, nil
+	}
+	merger.Workspace = f.Workspace
+	merged, err := merger.Merge(sources, wantsJSON)
+	return merged, causeOf[*document.RenderError](f, err)
+}
+
+// wasReadable reports whether the readers of a merge got no error before the change.
+func (f *HarmFinder) wasReadable(m Merge) bool {
+	if len(m.Before) < 2 && !m.IsGuess {
+		return true // A single source is served without being parsed.
+	}
+	if len(m.Before) < 2 {
+		// Nothing shows that anybody merges these files. So a new overlay counts only if its base could be merged.
+		_, isMergeable := Explain(f.Workspace, m.Before, Document{}.ProfileFor(m.Before))
+		return isMergeable
+	}
+	_, mistake := f.merge(&f.before, m.Before, false /* wantsJSON */)
+	return mistake == nil
+}
+
+// addLostSection records that an overlay deletes a section by accident. That is new if readers had the section, or if
+// the whole file is new.
+func (f *HarmFinder) addLostSection(m Merge, lost document.LostField) {
+	isNew := len(m.Before) == 0
+	if !isNew {
+		fields, _ := Explain(f.Workspace, m.Before, Document{}.ProfileFor(m.Before))
+		isNew = SectionsOf(fields)[lost.Pointer]
+	}
+	harm := Harm{Rule: remedy.RuleLostSection, Key: lost.Key, Line: lost.Line}
+	section := "a section"
+	if !f.hidesAny(m.After) {
+		harm.Field = lost.Pointer
+		section = fmt.Sprintf("the section %.200s", lost.Pointer)
+	}
+	harm.Text = fmt.Sprintf("readers would lose %s: %s", section, lost.Reason)
+	m.add(f, harm, isNew)
+}
+
+// listIndex matches a step of a JSON pointer that may be the index of an item.
+var listIndex = regexp.MustCompile(`/[0-9]+\b`)
+
+// CheckSchemas applies the rule for a merged value that starts to break a schema. violations are those of merged, which
+// CheckMerge has returned. validate applies the same schemas to another JSON value.
+func (f *HarmFinder) CheckSchemas(
+	m Merge, merged []byte, violations []document.Violation, validate func([]byte) []document.Violation,
+) {
+	if len(violations) == 0 {
+		return
+	}
+	var old []document.Violation
+	if before := f.valueBefore(m); before != nil {
+		old = validate(before)
+	}
+	mayLackOld := len(old) >= document.MaxViolations
+	fields, _ := Explain(f.Workspace, m.After, Document{}.ProfileFor(m.After))
+	value := DecodeJSON(merged)
+	for _, v := range violations {
+		// An item keeps its violation if another one is inserted before it.
+		at := slices.IndexFunc(old, func(o document.Violation) bool {
+			return o.SchemaPointer == v.SchemaPointer &&
+				listIndex.ReplaceAllString(o.InstancePointer, "") == listIndex.ReplaceAllString(v.InstancePointer, "")
+		})
+		if at >= 0 {
+			old = slices.Delete(old, at, at+1)
+		}
+		// The program replaces a placeholder such as ${POOL:9}, so only the program knows the field's kind.
+		isExcused := isPlaceholderText(valueAt(value, v.InstancePointer)) || (m.IsGuess && onlyLacksField(v, fields))
+		m.add(f, f.DescribeViolation(m.After, fields, v), at < 0 && !mayLackOld && !isExcused)
+	}
+}
+
+// valueBefore returns the JSON that readers got before a change, or nil.
+func (f *HarmFinder) valueBefore(m Merge) []byte {
+	if len(m.Before) < 2 {
+		return MergedJSON(f.Workspace, m.Before, Document{}.ProfileFor(m.Before))
+	}
+	merged, _ := f.merge(&f.before, m.Before, true /* wantsJSON */)
+	return merged.JSON
+}
+
+// onlyLacksField reports whether a violation is about a field that no source sets or deletes. A further layer may add
+// it.
+func onlyLacksField(v document.Violation, fields []ExplainedField) bool {
+	isDeletedHere := func(field ExplainedField) bool { return field.Deleted && IsWithin(field.Field, v.InstancePointer) }
+	return strings.Contains(v.Message, remedy.Lacks) && !slices.ContainsFunc(fields, isDeletedHere)
+}
+
+// valueAt returns the part of a decoded value at a JSON pointer, or nil.
+func valueAt(value any, pointer string) any {
+	for _, token := range strings.Split(pointer, "/")[1:] {
+		list, _ := value.([]any)
+		object, _ := value.(map[string]any)
+		value = object[jsonpointer.Unescape(token)]
+		if i, err := strconv.Atoi(token); err == nil && i >= 0 && i < len(list) {
+			value = list[i]
+		}
+	}
+	return value
+}
+
+// DescribeViolation returns a violation of a merged file as a harm of the source that causes it. fields explains the
+// merge.
+func (f *HarmFinder) DescribeViolation(sources []document.Part, fields []ExplainedField, v document.Violation) Harm {
+	source := sourceOf(sources, fields, v.InstancePointer)
+	harm := Harm{Rule: remedy.RuleSchema, Key: source.Key, Line: LineOf(f.Workspace, source, v.InstancePointer)}
+	advice := "correct the overlay"
+	// A null helps only if an object has too much, because it keeps earlier fields next to the overlay's.
+	setters := map[string]bool{}
+	for _, field := range fields {
+		if !field.Deleted && IsWithin(field.Field, v.InstancePointer) {
+			setters[field.Key] = true
+		}
+	}
+	if len(setters) > 1 && endsWithNamesake(sources) && !remedy.HasTooLittle(v.Message) {
+		advice += ", or set the field that it replaces to null"
+	}
+	// A violation without a keyword comes from a node, which has masked the names if the first source is sensitive.
+	if isMasked := v.SchemaPointer == "" && f.IsSensitive(sources[0].Key); f.hidesAny(sources) && !isMasked {
+		v = v.WithoutNames()
+	}
+	harm.Field = v.InstancePointer
+	harm.Text = fmt.Sprintf("with the overlay %q, key %q breaks its schema after the merge: %s %s; %s",
+		sources[len(sources)-1].Key, sources[0].Key, cmp.Or(v.InstancePointer, "the value"), v.Message, advice)
+	return harm
+}

@@ -1,0 +1,454 @@
+package httpapi_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/pkg/access"
+	sdk "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
+)
+
+// The checks have a time budget, so these tests use a fake clock.
+
+const (
+	baseFile   = "db: {host: localhost, pool: 8}"
+	poolSchema = `{"properties":{"db":{"required":["host"],"properties":{"pool":{"type":"integer"}}},` +
+		`"ports":{"items":{"type":"integer"}},"cache":{"required":["size"]}}}`
+)
+
+func withHeader(q request, line string) request {
+	q.header = append(slices.Clone(q.header), line)
+	return q
+}
+
+func forced(q request) request { return withHeader(q, "Conclave-Force: true") }
+
+// changeOf returns a transaction of some lines "KEY VALUE". A line without a value deletes its key.
+func changeOf(lines ...string) request {
+	var operations []string
+	for _, line := range lines {
+		if key, value, isPut := strings.Cut(line, " "); isPut {
+			operations = append(operations, putOp(key, "text/plain", value))
+		} else {
+			operations = append(operations, fmt.Sprintf(`{"op":"delete","key":%q}`, key))
+		}
+	}
+	return txnPost(thenOps(operations...))
+}
+
+func baseSchema(schema string) request { return jsonPut("/v1/schemas/pay/base/", schema) }
+
+func prodWithLayers(layers string) request { return jsonPut(prodChannel, `{"layers":[`+layers+`]}`) }
+
+// all sends requests that must succeed.
+func (a *api) all(requests ...request) {
+	a.t.Helper()
+	for _, q := range requests {
+		if got := a.do(q); got.status >= 300 {
+			a.t.Fatalf("%s: status %d, want a success; body %s", q.describe(), got.status, got.body)
+		}
+	}
+}
+
+// lastReason returns the reason of the newest revision.
+func (a *api) lastReason() string {
+	view := a.store.Current()
+	return view.RevisionAt(view.Revision).Reason
+}
+
+type refusalBody struct {
+	Harms  []sdk.Harm
+	Digest string
+}
+
+// wantHarms expects a refusal with some harms, each as "RULE KEY".
+func (r reply) wantHarms(t testing.TB, want ...string) (body refusalBody) {
+	t.Helper()
+	_ = json.Unmarshal([]byte(r.body), &body) // Any other body has no harms.
+	var got []string
+	for _, harm := range body.Harms {
+		got = append(got, strings.TrimSpace(harm.Rule+" "+harm.Key))
+	}
+	if r.status != 422 || !slices.Equal(got, want) {
+		t.Fatalf("%s: status %d with the harms %q, want 422 with %q; body %s",
+			r.request.describe(), r.status, got, want, r.body)
+	}
+	return body
+}
+
+// harmCase is a change after some setup. harm is "RULE KEY", or "" if the change passes.
+type harmCase struct {
+	name   string
+	setup  []request
+	change request
+	harm   string
+	// says is a part of the harm's message.
+	says string
+}
+
+// check expects that a harmful change writes nothing, unless it is forced, and that history marks only that.
+func (c harmCase) check(a *api) {
+	t := a.t
+	a.all(c.setup...)
+	if c.harm == "" {
+		a.all(c.change)
+		if reason := a.lastReason(); reason != "" {
+			t.Errorf("the reason is %q, want none", reason)
+		}
+		return
+	}
+	before := a.store.Revision()
+	refusal := a.do(c.change).wantHarms(t, c.harm)
+	a.do(withHeader(c.change, "Conclave-Force: 0123456789ab")).wantHarms(t, c.harm)
+	if message := refusal.Harms[0].Message; !strings.Contains(message, c.says) || a.store.Revision() != before {
+		t.Errorf("got %q and revision %d, want %q and revision %d", message, a.store.Revision(), c.says, before)
+	}
+	a.all(withHeader(withHeader(c.change, "Conclave-Force: "+refusal.Digest), "Conclave-Reason: meant"))
+	if reason := a.lastReason(); reason != "[forced] meant" {
+		t.Errorf("the reason is %q, want [forced] meant", reason)
+	}
+}
+
+// checkHarmCases runs each case after the common requests.
+func checkHarmCases(t *testing.T, common []request, cases []harmCase) {
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				a := newAPI(t, nil)
+				a.all(common...)
+				c.check(a)
+			})
+		})
+	}
+}
+
+func setup(requests ...request) []request { return requests }
+
+var twoLayers = changeOf("base/app.yaml "+baseFile, "prod/app.yaml db: {host: db.prod}")
+
+func TestWriteRefusesHarm(t *testing.T) {
+	json8, schema := changeOf(`a.json {"pool": 8}`), baseSchema(poolSchema)
+	checkHarmCases(t, setup(twoLayers), []harmCase{
+		{"a new file", nil, changeOf("a.toml pool = "), "syntax a.toml", "line 1, column"},
+		{"a truncated file", setup(json8), upload("a.json", "application/json", `{"pool":`), "syntax a.json", "as json"},
+		{"a trailing comma", setup(json8), changeOf(`a.json {"pool": 8,}`), "syntax a.json", "as json"},
+		{"new and empty JSON", nil, changeOf("a.json "), "syntax a.json", "write {}"},
+		{"a broken overlay", nil, changeOf("prod/app.yaml db: ["), "syntax prod/app.yaml", "as yaml"},
+		{"a file beside a template", nil, withHeader(changeOf("t/a.yaml {{ a", "b.yaml {{ b"), "Conclave-Skip-Syntax: t"),
+			"syntax b.yaml", ""},
+		{"an emptied file", nil, upload("prod/app.yaml", "application/yaml", ""), "emptied prod/app.yaml", "a comment"},
+		{"curl -F", nil, upload("a.json", "multipart/form-data; boundary=x", "--x\r\n"), "form a.json", "curl -T"},
+		{"curl -d", nil, upload("a.properties", textfile.FormType, "host=dbport=5432"), "form a.properties", "curl -T"},
+		{"a list over fields", nil, changeOf("prod/app.yaml [a]"), "merge prod/app.yaml", "only one is an object"},
+		{"a new overlay that fails", nil, changeOf("dev/app.yaml failed"), "merge dev/app.yaml", `"base/app.yaml"`},
+		{"a base that fails", nil, changeOf("base/app.yaml [a]"), "merge prod/app.yaml", "get an error"},
+		{"an overlay of a template", setup(forced(changeOf("base/t.yaml {{ a")), prodWithLayers(`"base/","prod/"`)),
+			changeOf("prod/t.yaml a: 1"), "merge prod/t.yaml", "can't be read"},
+		{"a bare section", nil, changeOf("prod/app.yaml db:\n#  host: db.prod"), "lost_section prod/app.yaml", "/db"},
+		{"a violation", setup(schema), changeOf("prod/app.yaml db:\n  pool: lots"), "schema prod/app.yaml",
+			`line 2: with the overlay "prod/app.yaml", key "base/app.yaml" breaks its schema after the merge: /db/pool`},
+		{"a second violation", setup(changeOf("prod/app.yaml ports: [a]"), schema),
+			changeOf("prod/app.yaml ports: [a, b]"), "schema prod/app.yaml", "/ports/1"},
+		{"a deleted field", setup(schema), changeOf("prod/app.yaml db: {host: null}"), "schema prod/app.yaml", "lacks"},
+		{"a missing field in a channel", setup(schema, prodWithLayers(`"base/","prod/"`)),
+			changeOf("prod/app.yaml cache: {}"), "schema prod/app.yaml", "lacks"},
+		{"a plain overlay",
+			setup(jsonPut("/v1/kv/pay/base/pool", "8"), jsonPut("/v1/schemas/pay/base/pool", `{"maximum":9}`)),
+			jsonPut("/v1/kv/pay/prod/pool", "10"), "schema prod/pool", "more than 9"},
+		{"a deleted middle layer", setup(schema, prodWithLayers(`"base/","eu/","prod/"`),
+			changeOf("eu/app.yaml cache: {size: 1}", "prod/app.yaml cache: {ttl: 1}")),
+			deleteOf("/v1/kv/pay/eu/app.yaml"), "schema prod/app.yaml", "lacks"},
+		{"a misspelled keyword", nil, baseSchema(`{"requierd":["db"]}`), "keyword", `write "required"`},
+	})
+}
+
+func TestWritePassesWithoutNewHarm(t *testing.T) {
+	schema, template := baseSchema(poolSchema), forced(changeOf("t.yaml {{ a"))
+	const sops = "a: ENC[AES256_GCM,data:x]\nsops:\n  mac: ENC[AES256_GCM,data:y]"
+	checkHarmCases(t, setup(twoLayers), []harmCase{
+		{name: "needless force", change: forced(changeOf("a.yaml a: 1"))},
+		{name: "a template", change: withHeader(changeOf("base/a,b.yaml {{ a", "prod/a,b.yaml {{ b"),
+			"Conclave-Skip-Syntax: other, *%2Cb.yaml")},
+		{name: "an edit of a template", setup: setup(template), change: changeOf("t.yaml {{ b")},
+		{name: "new JSON with comments", change: changeOf("ocelot.json {/* a */}")},
+		{name: "a first comment for .NET", setup: setup(changeOf("appsettings.json {}")),
+			change: changeOf("appsettings.json {/* a */}")},
+		{name: "a tag", change: changeOf("a.yaml a: !include b.yaml")},
+		{name: "a tag after a merge key", change: changeOf("a.yaml <<: !include b.yaml")},
+		{name: "a file beyond the parser", change: changeOf("a.yaml " + strings.Repeat("[", 65) + strings.Repeat("]", 65))},
+		{name: "another dialect of dotenv", change: changeOf(".env [section]")},
+		{name: "a new empty file", change: changeOf("a.yaml ")},
+		{name: "a comment", change: changeOf("prod/app.yaml # nothing")},
+		{name: "one line by curl -d", change: upload("prod/app.yaml", textfile.FormType, "debug: true")},
+		{name: "one line with its type", change: upload("a.properties", "text/plain", "host=dbport=5432")},
+		{name: "a value and a parent", change: changeOf("db x", "db/host y")},
+		{name: "null", change: changeOf("prod/app.yaml db: null")},
+		{name: "a bare scalar", change: changeOf("prod/app.yaml db:\n  host:")},
+		{name: "a bare empty section", change: changeOf("base/app.yaml labels: {}", "prod/app.yaml labels:")},
+		{name: "a section that readers never had", setup: setup(changeOf("prod/app.yaml cache:")),
+			change: changeOf("base/app.yaml cache: {size: 1}")},
+		{name: "a deleted overlay", change: deleteOf("/v1/kv/pay/prod/app.yaml")},
+		{name: "a rename in the base", change: changeOf("base/app.yaml", "base/app.yml "+baseFile)},
+		{name: "both layers at once", change: changeOf("base/app.yaml [a]", "prod/app.yaml [b]")},
+		{name: "an old failure", setup: setup(forced(changeOf("prod/app.yaml [a]"))), change: changeOf("base/app.yaml a: 1")},
+		{name: "a stricter schema", setup: setup(changeOf("prod/app.yaml db: {pool: lots}"), schema),
+			change: changeOf("prod/app.yaml db: {pool: lots, host: a}")},
+		{name: "an old violation that moves", setup: setup(changeOf("prod/app.yaml ports: [a]"), schema),
+			change: changeOf("prod/app.yaml ports: [1, a]")},
+		{name: "a placeholder", setup: setup(schema),
+			change: changeOf("prod/app.yaml {db: {pool: '${POOL:9}'}, ports: ['${PORT}']}")},
+		{name: "a third layer that no channel names", setup: setup(schema), change: changeOf("prod/app.yaml cache: {}")},
+		{name: "a pair", setup: setup(schema), change: changeOf("prod/app-prod.yaml db: {pool: lots}")},
+		{name: "an encrypted overlay", setup: setup(schema), change: changeOf("prod/app.yaml db: {pool: lots}\n" + sops)},
+		{name: "Spring profiles",
+			change: changeOf("prod/app.yaml a: 1\n---\nspring.config.activate.on-profile: eu\na: 2")},
+		{name: "a branch that doesn't run", change: txnPost(`"if":[{"key":"none","exists":true}],` +
+			thenOps(putOp("prod/app.yaml", "text/plain", "")) + `,"else":[` + putOp("a", "text/plain", "") + `]`)},
+		{name: "an annotation", change: baseSchema(`{"note":"a","titel":"b","type":"object","types":1,"min":1}`)},
+		{name: "an old misspelling", setup: setup(forced(baseSchema(`{"requierd":["db"]}`))),
+			change: baseSchema(`{"requierd":["db"],"type":"object"}`)},
+	})
+}
+
+func TestOtherErrorsPrecedeRefusal(t *testing.T) {
+	a := newAPI(t, nil)
+	a.all(twoLayers, baseSchema(poolSchema))
+	a.do(upload("prod/app.yaml", "application/yaml", "", "If-None-Match: *")).wantProblem(t, 412, "revision_mismatch")
+	for _, q := range []request{changeOf("base/app.yaml db: ["), forced(changeOf("base/app.yaml db: ["))} {
+		a.do(q).wantProblem(t, 422, "schema_violation")
+	}
+	a.do(withHeader(twoLayers, "Conclave-Force: yes")).wantProblem(t, 400, "malformed")
+	a.do(withHeader(twoLayers, "Conclave-Skip-Syntax: [")).wantProblem(t, 400, "malformed")
+}
+
+func TestRetryOfAppliedWriteIsNotRefused(t *testing.T) {
+	a := newAPI(t, nil)
+	create := upload("a.yaml", "application/yaml", "", "Idempotency-Key: once")
+	first := a.do(create)
+	a.all(changeOf("a.yaml a: 1"))
+	a.do(create).wantHeader(t, map[string]string{"Etag": first.header.Get("Etag")})
+
+	// A refusal stores nothing under the idempotency key, so the same request can be forced.
+	empty := upload("a.yaml", "application/yaml", "", "Idempotency-Key: twice")
+	a.do(empty).wantHarms(t, "emptied a.yaml")
+	a.do(forced(empty)).wantWarning(t, "overridden: ")
+	a.do(forced(empty)).wantHeader(t, map[string]string{"Etag": quoted(a.store.Revision())})
+}
+
+func TestDigestForcesOneChange(t *testing.T) {
+	a := newAPI(t, nil)
+	digest := a.do(changeOf("a.yaml a: [1")).wantHarms(t, "syntax a.yaml").Digest
+	a.do(withHeader(changeOf("a.yaml a: [2"), "Conclave-Force: "+digest)).wantHarms(t, "syntax a.yaml")
+	a.all(withHeader(changeOf("a.yaml a: [1", "b.yaml b: 1"), "Conclave-Force: "+digest))
+}
+
+func TestRefusalHidesSensitiveNamesAndValues(t *testing.T) {
+	a := withSecrets(t)
+	a.app(changeOf("app/a.yaml hunter2: 1\nhunter2: 2")).wantText(t, "hunter2")
+	got := a.app(changeOf("secrets/a.yaml hunter2: 1\nhunter2: 2"))
+	other := a.app(changeOf("secrets/a.yaml hunter3: 1\nhunter3: 2"))
+	if strings.Contains(got.content(), "hunter2") {
+		t.Errorf("the refusal is %s, want no name of a field", got.content())
+	}
+	const harm = "syntax secrets/a.yaml"
+	if a, b := got.wantHarms(t, harm), other.wantHarms(t, harm); a.Digest != b.Digest {
+		t.Errorf("the digests are %s and %s, want one that can't confirm a guess", a.Digest, b.Digest)
+	}
+}
+
+func TestRefusalDependsOnNoHiddenFile(t *testing.T) {
+	newStore := func(rules []access.Rule, overlay string) *api {
+		a := newAPI(t, nil)
+		a.all(changeOf("base/app.yaml "+baseFile, "prod/app.yaml "+overlay), baseSchema(poolSchema))
+		a.protect(access.Enforced)
+		a.setAccess("pay", access.Document{Rules: rules})
+		return a
+	}
+	t.Run("the base counts", func(t *testing.T) {
+		got := newStore(appMay("prod/", access.Read, access.Write), "a: 1").app(changeOf("prod/app.yaml db: {pool: a}"))
+		got.wantHarms(t, "schema prod/app.yaml")
+		if strings.Contains(got.body, "base/") || strings.Contains(got.body, "integer") {
+			t.Errorf("the refusal is %s, want nothing of the base or its schema", got.body)
+		}
+	})
+	t.Run("an overlay is ignored", func(t *testing.T) {
+		a := newStore(appMay("base/", access.Read, access.Write), "a: 1")
+		a.app(changeOf("base/app.yaml [a]")).want(t, 200, "-")
+	})
+	t.Run("the old value counts as valid", func(t *testing.T) {
+		for _, old := range []string{"a: 1", ""} {
+			a := newStore(appMay("prod/", access.Write), old)
+			a.app(upload("prod/app.yaml", "text/plain", "")).wantHarms(t, "emptied prod/app.yaml")
+		}
+	})
+}
+
+func TestWritePassesMergesBeyondItsLimit(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		a := newAPI(t, nil)
+		files := []string{"z/a.json {}"}
+		for i := range 9 {
+			files = append(files, fmt.Sprintf("e%d/a.json []", i))
+		}
+		a.all(changeOf(files...), forced(changeOf("base/a.json {}")))
+		// The last overlay would fail, but the others use up the limit.
+		large := fmt.Sprintf(`base/a.json [%q]`, strings.Repeat("x", 512<<10))
+		a.do(changeOf(large)).wantWarning(t, "use conclave check")
+	})
+}
+
+func TestOnlyFilesNeedReadBarrier(t *testing.T) {
+	a := newAPI(t, nil)
+	a.all(twoLayers, baseSchema(poolSchema))
+	a.fake.set(func(f *fakeReplicator) { f.barrier = config.ErrNoLeader })
+	a.all(upload("prod/url", "text/plain", "a"), jsonPut("/v1/kv/pay/app.json", "{}"), deleteOf("/v1/kv/pay/prod/url"))
+	got := a.do(changeOf("prod/app.yaml a: 1")).problem(t)
+	if got.Code != "no_leader" || got.Outcome != "rejected" {
+		t.Errorf("the write of a layer got %+v, want a rejected no_leader", got)
+	}
+}
+
+var (
+	startProd    = rolloutOf("prod", `"start"`)
+	startProdNow = rolloutOf("prod", `"start","now":true`)
+	undoProd     = rolloutOf("prod", `"undo"`)
+	withdrawProd = rolloutOf("prod", `"withdraw"`)
+	failProd     = rolloutOf("prod", `"fail","reason":"errors rose"`)
+	releasedProd = setup(twoLayers, prodWithLayers(`"base/","prod/"`), startProd)
+	// badPool is a change of two files.
+	badPool = changeOf("prod/app.yaml db:\n  host: db.prod\n  pool: 0\n", "prod/flag on")
+)
+
+func TestStartRefusesHarm(t *testing.T) {
+	checkHarmCases(t, setup(twoLayers), []harmCase{
+		{"a misspelled layer", setup(prodWithLayers(`"base/","prdo/"`)), startProd, "empty_layer prdo/", "has no keys"},
+		{"the base is last", setup(prodWithLayers(`"prod/","base/"`)), startProd, "base_last base/", `"prod/"`},
+		{"a first release that fails", setup(changeOf("common/a.yaml a: 1", "prod/a.yaml [a]"),
+			prodWithLayers(`"common/","prod/"`)), startProd, "merge prod/a.yaml", "get an error"},
+	})
+	otherKey := changeOf("base/log debug")
+	checkHarmCases(t, releasedProd, []harmCase{
+		{"a renamed folder", setup(changeOf("prod/app.yaml", "production/app.yaml a: 1")), startProdNow,
+			"empty_layer prod/", "would lose all its keys"},
+		{"a forced write", setup(forced(changeOf("prod/app.yaml db:"))), startProd, "lost_section prod/app.yaml", "/db"},
+		{"a rename in the base", setup(changeOf("base/app.yaml", "base/app.yml a: 1")), startProd,
+			"renamed base/app.yml", `replaces "base/app.yaml"`},
+		{"a rename in the overlay", setup(changeOf("prod/app.yaml", "prod/shop.yaml db: {host: db.prod}")), startProd,
+			"renamed prod/shop.yaml", `replaces "prod/app.yaml"`},
+		{"a rename into a pair", setup(changeOf("prod/app.yaml", "prod/app-prod.yaml db: {host: db.prod}")), startProd,
+			"renamed prod/app-prod.yaml", `replaces "prod/app.yaml"`},
+		{"another extension", setup(changeOf("base/log.yaml a: 1", "prod/log.yml a: 2")), startProd,
+			"renamed prod/log.yml", `rename it to "log.yaml"`},
+		{"a named release", setup(jsonPut("/v1/releases/pay/v1", "{}")), rolloutOf("prod", `"start","release":"v1"`),
+			"release_layers", "name only the channel"},
+		{"an undone change", setup(badPool, startProdNow, undoProd, otherKey), startProd, "undone prod/app.yaml", "undone"},
+		{"an undone change in an edited file", setup(badPool, startProdNow, undoProd,
+			changeOf("prod/app.yaml db:\n  host: db.prod\n  pool: 0\nlog: debug")), startProd, "undone prod/app.yaml", ""},
+		{"a person's withdrawal", setup(badPool, startProd, withdrawProd), startProd, "undone prod/app.yaml", "withdrawn"},
+		{"an automatic withdrawal without steps", setup(badPool, startProd, failProd), startProdNow,
+			"undone prod/app.yaml", "withdrawn"},
+	})
+}
+
+func TestStartPassesWithoutNewHarm(t *testing.T) {
+	checkHarmCases(t, setup(twoLayers), []harmCase{
+		{name: "a corrected layer", setup: setup(prodWithLayers(`"base/","prdo/"`), prodWithLayers(`"base/","prod/"`)),
+			change: startProd},
+		{name: "global/ as the last layer", setup: setup(changeOf("global/a b"), prodWithLayers(`"prod/","global/"`)),
+			change: startProd},
+		{name: "a layer with a comment", setup: setup(changeOf("eu/app.yaml # later"), prodWithLayers(`"base/","eu/"`)),
+			change: startProd},
+		{name: "a layer that was empty", setup: setup(prodWithLayers(`"base/","eu/"`), forced(startProd),
+			changeOf("base/a b")), change: startProd},
+	})
+	copies := changeOf("base/shop.yaml "+baseFile, "prod/shop.yaml db: {host: db.prod}")
+	checkHarmCases(t, releasedProd, []harmCase{
+		{name: "a second try", setup: setup(badPool, startProd, failProd), change: startProd},
+		{name: "a fix after a withdrawal", setup: setup(badPool, startProd, failProd, changeOf("base/fix a")),
+			change: startProd},
+		{name: "half of an undone release", setup: setup(badPool, startProdNow, undoProd, changeOf("prod/flag")),
+			change: startProdNow},
+		{name: "a corrected value", setup: setup(badPool, startProdNow, undoProd,
+			changeOf("prod/app.yaml db:\n  host: db.prod\n  pool: 9\n")), change: startProdNow},
+		{name: "a rename in all layers", setup: setup(copies, changeOf("base/app.yaml", "prod/app.yaml")), change: startProd},
+		{name: "a rename in two steps", setup: setup(copies, startProdNow, changeOf("prod/app.yaml")), change: startProd},
+		{name: "a deletion and an unrelated file", setup: setup(changeOf("prod/app.yaml", "prod/log.yaml a: 1")),
+			change: startProd},
+		{name: "a stricter schema", setup: setup(changeOf("prod/app.yaml db: {pool: lots}"), startProdNow,
+			baseSchema(poolSchema), changeOf("prod/app.yaml db: {pool: lots, host: a}")), change: startProd},
+		{name: "a placeholder", setup: setup(baseSchema(poolSchema), changeOf("prod/app.yaml db: {pool: '${POOL:9}'}")),
+			change: startProd},
+		{name: "a held channel", setup: setup(rolloutOf("prod", `"hold","reason":"restored"`), changeOf("prod/app.yaml")),
+			change: startProdNow},
+	})
+}
+
+func TestStartNeverForcesSchema(t *testing.T) {
+	a := newAPI(t, nil)
+	a.all(releasedProd...)
+	a.all(baseSchema(poolSchema), forced(changeOf("prod/app.yaml db: {pool: lots}")))
+	dryRun := startProd
+	dryRun.target += "?dry-run=1"
+	for _, q := range []request{startProd, forced(startProdNow), dryRun} {
+		got := a.do(q)
+		got.wantProblem(t, 422, "schema_violation")
+		got.wantText(t, "/db/pool")
+	}
+	a.all(deleteOf("/v1/schemas/pay/base/"))
+	before := a.store.Revision()
+	a.do(dryRun).wantHeader(t, map[string]string{"Conclave-Dry-Run": "1"})
+	if releases := a.store.Current().Releases("pay"); len(releases) != 1 || a.store.Revision() != before {
+		t.Errorf("got %d releases at revision %d, want 1 at %d", len(releases), a.store.Revision(), before)
+	}
+	a.all(startProd)
+}
+
+func TestGoingBackIsNeverRefused(t *testing.T) {
+	// Revision 1 has a broken file, an empty one and an empty layer, and revision 5 repairs them.
+	repaired := setup(forced(changeOf("base/app.yaml db: [", "base/log.yaml ")), prodWithLayers(`"base/","prod/"`),
+		forced(startProd), changeOf("base/app.yaml "+baseFile, "base/log.yaml a: 1", "prod/a b"), startProdNow)
+	rollback := jsonPost("/v1/rollback/pay", `{"to":1}`)
+	for name, requests := range map[string][]request{
+		"rollback, and its start": {rollback, startProd},
+		"revert":                  {revertPost("", "5")},
+		"undo":                    {undoProd},
+		"the previous release":    {rolloutOf("prod", `"start","release":"prod-r2"`)},
+		"an older release":        {changeOf("prod/a c"), startProdNow, rollback, rolloutOf("prod", `"start","revert":true`)},
+		"the stable values":       {undoProd, rollback, startProd},
+		"a retry": {changeOf("prod/a"), forced(startProd), failProd,
+			rolloutOf("prod", `"retry","retry":"scheduled"`)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := newAPI(t, nil)
+			a.all(repaired...)
+			a.all(requests...)
+		})
+	}
+}
+
+// refusalCases has a request for each route's refusals.
+func refusalCases() []statusCase {
+	released := func(a *api) {
+		a.all(releasedProd...)
+		a.all(baseSchema(poolSchema), jsonPut("/v1/channels/pay/eu", `{"layers":["base/","eu/","de/"]}`),
+			jsonPut("/v1/kv/pay/base/b.json", "{}"), jsonPut("/v1/kv/pay/eu/b.json", `{"cache":{"size":1}}`),
+			jsonPut("/v1/kv/pay/de/b.json", `{"cache":{}}`), changeOf("prod/app.yaml"),
+			jsonPut("/v1/channels/pay/bad", `{"layers":["base/","bad/"]}`), forced(changeOf("bad/app.yaml db: {pool: a}")))
+	}
+	list := errorCases(422, "harmful_change", jsonPut("/v1/kv/pay/new", "{"), changeOf("new.json {"),
+		deleteOf("/v1/kv/pay/eu/b.json"), baseSchema(`{"requierd":[]}`), startProd, request{
+			method: "PATCH", target: "/v1/kv/pay/eu/b.json", body: `{"cache":null}`,
+			header: []string{"If-Match: *", "Content-Type: application/merge-patch+json"},
+		})
+	list = append(list, errorCases(422, "schema_violation", rolloutOf("bad", `"start"`))...)
+	for i := range list {
+		list[i].prepare = released
+	}
+	return list
+}

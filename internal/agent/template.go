@@ -116,6 +116,7 @@ func parseTemplate(name string, text []byte) (parsed *template.Template, readsFi
 	var r rewriter
 	for _, one := range parsed.Templates() {
 		r.rewriteList(one.Root)
+		insertStep(one.Root)
 	}
 	return parsed, r.readsFiles, nil
 }
@@ -135,6 +136,8 @@ func withSyntaxHint(err error) error {
 // executeTemplate renders the template with a JSON document. If the template reads files, the JSON is followed
 // by filesSeparator and an archive of the stored files.
 func executeTemplate(t *templateFile, document []byte) ([]byte, error) {
+	budget := newStepBudget(len(document))
+	t.parsed.Funcs(budget.meter(helmFunctions(), functions))
 	document, archive, _ := bytes.Cut(document, []byte(filesSeparator))
 	decoder := json.NewDecoder(bytes.NewReader(document))
 	decoder.UseNumber()
@@ -147,7 +150,8 @@ func executeTemplate(t *templateFile, document []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		t.parsed.Funcs(template.FuncMap{fileFunction: func(name string) (string, error) { return fileText(files, name) }})
+		read := func(name string) (string, error) { return fileText(files, name) }
+		t.parsed.Funcs(budget.meter(template.FuncMap{fileFunction: read}))
 	}
 	var out limitedBuffer
 	if err := t.parsed.Execute(&out, toTemplateValue(data)); err != nil {

@@ -11,13 +11,15 @@ const (
 	printFunction    = "output"
 	optionalFunction = "optional"
 	fileFunction     = "filesGet"
+	stepFunction     = "step"
 )
 
-// A rewriter changes a parsed template in three ways, for which text/template has no hooks:
+// A rewriter changes a parsed template in four ways, for which text/template has no hooks:
 //
 //	{{.a}}                 {{.a | output}}                 refuses objects and lists
 //	{{.a | default 1}}     {{optional . "a" | default 1}}  allows a missing key; also for required, coalesce and empty
 //	{{.Files.Get "a"}}     {{filesGet "a"}}                leaves the name Files free for a key
+//	{{range .a}}           {{range .a}}{{step 3}}          spends the budget of steps; also for define
 type rewriter struct {
 	// readsFiles is set once the rewriter has found a call of .Files.Get.
 	readsFiles bool
@@ -39,12 +41,25 @@ func (r *rewriter) rewriteList(list *parse.ListNode) {
 			r.rewriteBranch(&n.BranchNode)
 		case *parse.RangeNode:
 			r.rewriteBranch(&n.BranchNode)
+			insertStep(n.List)
 		case *parse.WithNode:
 			r.rewriteBranch(&n.BranchNode)
 		case *parse.TemplateNode:
 			r.rewritePipe(n.Pipe)
 		}
 	}
+}
+
+// insertStep makes each execution of a loop's or template's body spend steps, in proportion to the body's length.
+func insertStep(body *parse.ListNode) {
+	steps := 1 + len(body.String())/bytesPerStep
+	call := newCall(stepFunction, body.Pos)
+	call.Args = append(call.Args, &parse.NumberNode{
+		NodeType: parse.NodeNumber, Pos: body.Pos, IsInt: true, Int64: int64(steps), Text: strconv.Itoa(steps),
+	})
+	pipe := &parse.PipeNode{NodeType: parse.NodePipe, Pos: body.Pos, Cmds: []*parse.CommandNode{call}}
+	action := &parse.ActionNode{NodeType: parse.NodeAction, Pos: body.Pos, Pipe: pipe}
+	body.Nodes = slices.Insert(body.Nodes, 0, parse.Node(action))
 }
 
 func (r *rewriter) rewriteBranch(n *parse.BranchNode) {

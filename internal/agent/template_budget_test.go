@@ -1,0 +1,56 @@
+package agent
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
+)
+
+func renderTemplate(t *testing.T, source, document string) (string, error) {
+	parsed, _, err := parseTemplate("t", []byte(source))
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := executeTemplate(&templateFile{parsed: parsed}, []byte(document))
+	return string(out), err
+}
+
+func TestTemplateEndsAtItsBudget(t *testing.T) {
+	// The padding makes each round cost many steps, so the test needs few rounds.
+	padding := "{{if false}}" + strings.Repeat(".", 16<<10) + "{{end}}"
+	const recurse = `{{template "a" sub . 1}}`
+	for name, source := range map[string]string{
+		"loops":     `{{range until .n}}{{range until $.n}}` + padding + `{{end}}{{end}}`,
+		"a number":  `{{range mul .n .n}}` + padding + `{{end}}`,
+		"recursion": `{{define "a"}}` + padding + `{{if .}}` + recurse + recurse + `{{end}}{{end}}{{template "a" 60}}`,
+		"a text":    `{{$s := "ab"}}{{range 60}}{{$s = print $s $s}}{{end}}`,
+	} {
+		_, err := renderTemplate(t, source, `{"n":100000}`)
+		if err == nil || !strings.Contains(err.Error(), "steps; correct") {
+			t.Errorf("%s: got %v, want an error about steps", name, err)
+		}
+	}
+}
+
+func TestTemplatePaysForTheListsThatItBuilds(t *testing.T) {
+	tier.Long(t)
+	_, err := renderTemplate(t, `{{range until .n}}{{$l := until $.n}}{{end}}`, `{"n":100000}`)
+	if err == nil || !strings.Contains(err.Error(), "steps; correct") {
+		t.Errorf("got %v, want an error about steps", err)
+	}
+}
+
+func TestTemplateMayCompareAllPairsOfAThousandEntries(t *testing.T) {
+	tier.Long(t)
+	services := make([]string, 1000)
+	for i := range services {
+		services[i] = fmt.Sprintf(`{"name":"service-%d","port":%d}`, i, 8000+i)
+	}
+	const source = `{{range $a := .all}}{{range $b := index $ "all"}}{{if eq $a.port $b.port}}{{$b.name | upper}} {{end}}{{end}}{{end}}`
+	got, err := renderTemplate(t, source, `{"all":[`+strings.Join(services, ",")+`]}`)
+	if err != nil || len(strings.Fields(got)) != len(services) {
+		t.Errorf("got %d names and %v, want %d", len(strings.Fields(got)), err, len(services))
+	}
+}

@@ -41,6 +41,9 @@ const (
 const (
 	maxSchemaSteps    = 2_000_000
 	maxViolationSteps = 500_000
+	// violationStepsPerNode lowers that limit for a small value, down to a sixteenth. Under a recursive schema, a few
+	// hundred bytes would otherwise take all of it.
+	violationStepsPerNode = 500
 	// violationStepBytes is the memory that one step takes while violations are collected.
 	violationStepBytes = 300
 )
@@ -144,7 +147,8 @@ func (w *Workspace) validateDecoded(s *Schema, document any, spent *int) error {
 	var satisfies bool
 	// The document satisfies the schema exactly if it fails the negation.
 	finished := s.steps.runWithin(maxSchemaSteps, func() { satisfies = s.negated.Validate(document) != nil })
-	*spent += maxSchemaSteps - s.steps.left
+	firstPass := maxSchemaSteps - s.steps.left
+	*spent += firstPass
 	if !finished {
 		return &SchemaError{
 			Violations: []Violation{{Message: "takes too many steps to validate; simplify the schema or split the value"}},
@@ -157,7 +161,8 @@ func (w *Workspace) validateDecoded(s *Schema, document any, spent *int) error {
 	// Each step of this pass needs memory, which Run reserves in advance. Most values take few steps, so start
 	// with a low limit, and retry with higher ones. If steps or memory run out, the general message above
 	// remains.
-	for _, limit := range []int{maxViolationSteps / 256, maxViolationSteps / 16, maxViolationSteps} {
+	highest := min(maxViolationSteps, maxViolationSteps/16+2*firstPass+violationStepsPerNode*countNodes(document))
+	for _, limit := range []int{maxViolationSteps / 256, maxViolationSteps / 16, highest} {
 		finished := false
 		if err := w.Run(int64(limit)*violationStepBytes, func() error {
 			finished = s.steps.runWithin(limit, func() { found = violations(s.root.Validate(document)) })

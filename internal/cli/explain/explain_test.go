@@ -209,7 +209,8 @@ func TestExplainRevertsNoChangesThatCancelOut(t *testing.T) {
 	f.write("its revert", "base/app.yaml", "db: {host: localhost, pool: 2}")
 	last := f.write("crash", "base/app.yaml", "db: {host: localhost, pool: 1}")
 	f.roll(false)
-	f.expect("pod/web-1", fmt.Sprint("revert shop ", last), fmt.Sprint("!revert shop ", last-1), fmt.Sprint("!revert shop ", last-2))
+	f.expect("pod/web-1", fmt.Sprint("revert shop ", last),
+		fmt.Sprint("!revert shop ", last-1), fmt.Sprint("!revert shop ", last-2))
 }
 
 func TestExplainAsksBeforeRevertingOtherKeys(t *testing.T) {
@@ -227,12 +228,14 @@ func TestExplainRevertsNothingForPinnedReader(t *testing.T) {
 	_, err := f.admin.MakeRelease(t.Context(), "shop", "v1", client.MakeReleaseOptions{Prefix: "app/"})
 	must(t, err)
 	f.write("third", "app/mode", "c")
-	o := client.RenderOptions{ReadOptions: client.ReadOptions{Release: "v1"}, Prefix: "app/", Format: "env", Reader: "web-1"}
+	o := client.RenderOptions{Prefix: "app/", Format: "env", Reader: "web-1"}
+	o.Release = "v1"
 	d, err := f.admin.Render(t.Context(), "shop", o)
 	must(t, err)
 	_, err = f.admin.Report(t.Context(), "shop", o, client.Verdict{ETag: d.ETag, State: client.ReaderAccepted})
 	must(t, err)
-	f.expect("reader/web-1", "runs release v1", "--separator", "may be pinned", "MODE = b", "name an earlier one", "!revert")
+	f.expect("reader/web-1", "runs release v1", "--separator", "may be pinned", "MODE = b",
+		"name an earlier one", "!revert")
 }
 
 func TestExplainOffersNoUndoThatMissesThePod(t *testing.T) {
@@ -316,7 +319,8 @@ func TestExplainNeedsOnlyReadOnTheLayers(t *testing.T) {
 func TestExplainNeedsOnlyReadOnTheChannelsPrefix(t *testing.T) {
 	f := newFixture(t)
 	f.write("first", "app/web/mode", "fast")
-	_, err := f.admin.SetChannel(t.Context(), "shop", "live", client.ChannelPolicy{Prefix: "app/"}, client.ChannelWriteOptions{})
+	policy := client.ChannelPolicy{Prefix: "app/"}
+	_, err := f.admin.SetChannel(t.Context(), "shop", "live", policy, client.ChannelWriteOptions{})
 	must(t, err)
 	_, err = f.admin.StartRollout(t.Context(), "shop", "live", client.StartOptions{})
 	must(t, err)

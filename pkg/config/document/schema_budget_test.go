@@ -10,8 +10,8 @@ import (
 
 func TestSmallValueGetsFewStepsToLocateViolations(t *testing.T) {
 	const branch = `{"type":"object","properties":{"a":{"$ref":"#"}},"required":["NAME"]}`
-	recursive := `{"anyOf":[` + strings.Replace(branch, "NAME", "b", 1) + "," + strings.Replace(branch, "NAME", "c", 1) + "]}"
-	s, err := CompileSchema([]byte(recursive))
+	b, c := strings.Replace(branch, "NAME", "b", 1), strings.Replace(branch, "NAME", "c", 1)
+	s, err := CompileSchema([]byte(`{"anyOf":[` + b + "," + c + "]}"))
 	if err != nil {
 		t.Fatal(err)
 	}

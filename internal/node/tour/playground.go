@@ -83,22 +83,39 @@ func (r *recorder) commandFor(action string) (string, error) {
 	}
 }
 
-// moveAcross returns the command that moves a member to the other side of the partition.
+// moveAcross returns the command that cuts a member off from the majority, or reconnects it to the largest group.
 func moveAcross(members []raftscript.MemberView, name string) string {
-	var near, far []string
-	for _, m := range members {
-		isNear := m.Side == 0
-		if m.Name == name {
-			isNear = !isNear
+	var groups [][]string
+	isInMajority := false
+	for side := range members {
+		var names []string
+		for _, m := range members {
+			if m.Side == side {
+				names = append(names, m.Name)
+			}
 		}
-		if isNear {
-			near = append(near, m.Name)
-		} else {
-			far = append(far, m.Name)
+		others := slices.DeleteFunc(slices.Clone(names), func(other string) bool { return other == name })
+		isInMajority = isInMajority || (len(others) < len(names) && 2*len(names) > len(members))
+		if len(others) > 0 {
+			groups = append(groups, others)
 		}
 	}
-	if len(near) == 0 || len(far) == 0 {
+	slices.SortStableFunc(groups, func(a, b []string) int { return len(b) - len(a) })
+	joined := 0
+	if isInMajority {
+		// Members that are cut off stay together only while they are a minority. Otherwise they would have a quorum.
+		groups = append(groups, nil)
+		joined = 1 + slices.IndexFunc(groups[1:], func(names []string) bool { return 2*(len(names)+1) < len(members) })
+	}
+	groups[joined] = slices.Sorted(slices.Values(append(groups[joined], name)))
+	var sides []string
+	for _, names := range groups {
+		if len(names) > 0 {
+			sides = append(sides, strings.Join(names, ","))
+		}
+	}
+	if len(sides) == 1 {
 		return "heal"
 	}
-	return "partition " + strings.Join(near, ",") + " " + strings.Join(far, ",")
+	return "partition " + strings.Join(sides, " ")
 }

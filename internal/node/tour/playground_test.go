@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/internal/raftscript"
 )
 
 const loopback = "127.0.0.1:1"
@@ -106,6 +108,17 @@ func TestRandomSessionsOfFullLengthPlay(t *testing.T) {
 			if strings.ContainsAny(m.Text, "$[|%") || strings.Contains(m.Text, "a message") {
 				t.Fatalf("seed %d: %q", seed, m.Text)
 			}
+		}
+	}
+}
+
+func TestCutOffThirdMemberGetsNoQuorum(t *testing.T) {
+	members := []raftscript.MemberView{
+		{Name: "A"}, {Name: "B"}, {Name: "C", Side: 2}, {Name: "D", Side: 2}, {Name: "E", Side: 2},
+	}
+	for name, want := range map[string]string{"C": "partition A,B D,E C", "A": "partition A,C,D,E B"} {
+		if got := moveAcross(members, name); got != want {
+			t.Errorf("moveAcross(%s) = %q, want %q", name, got, want)
 		}
 	}
 }

@@ -32,8 +32,12 @@ func (d *Document) Check(namespace string) error {
 	if namespace != "" && (d.MinimumMode != "" || len(d.Groups)+len(d.Tokens)+len(d.Revocations) > 0) {
 		return errors.New("minimumMode, groups, tokens and revocations belong in the store's document, /v1/access")
 	}
+	mode := d.Mode
+	if namespace != "" && mode == UseDefault {
+		mode = ""
+	}
 	if err := cmp.Or(
-		checkMode("mode", d.Mode),
+		checkMode("mode", mode),
 		checkMode("minimumMode", d.MinimumMode),
 		checkList("rules", d.Rules, MaxRules, checkRule),
 		checkSensitive(namespace, d.Sensitive),

@@ -24,6 +24,10 @@ const (
 	Enforced Mode = "enforced"
 )
 
+// UseDefault, as the mode in a request, removes a namespace's own mode, so that the store's default applies. It is
+// never stored: see Document.Inherit.
+const UseDefault Mode = "default"
+
 // Stricter returns the stricter of two modes. An unset mode counts as Open.
 func Stricter(a, b Mode) Mode {
 	switch {
@@ -202,9 +206,12 @@ func decodeError(data []byte, err error) error {
 func (d *Document) Inherit(current *Document) *Document {
 	next := *d
 	if current == nil {
-		return &next
+		current = &Document{}
 	}
 	next.Mode = cmp.Or(d.Mode, current.Mode)
+	if next.Mode == UseDefault {
+		next.Mode = ""
+	}
 	next.MinimumMode = cmp.Or(d.MinimumMode, current.MinimumMode)
 	if d.Sensitive == nil {
 		next.Sensitive = current.Sensitive

@@ -102,6 +102,22 @@ func TestOmittedFieldsAreInheritedAndEmptyListsClear(t *testing.T) {
 	}
 }
 
+func TestNamespaceReturnsToTheDefaultMode(t *testing.T) {
+	text := []byte(`{"mode":"default"}`)
+	if _, err := Parse("", text); err == nil {
+		t.Error("the store's document takes the mode default, want an error")
+	}
+	d, err := Parse("pay", text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, current := range []*Document{nil, {Mode: Open}} {
+		if got := d.Inherit(current).Mode; got != "" {
+			t.Errorf("Inherit(%v).Mode = %q, want none", current, got)
+		}
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	f.Add(ruleJSON("user:u", "read", "db/"))
 	f.Fuzz(func(t *testing.T, text string) {

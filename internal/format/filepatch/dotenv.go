@@ -116,6 +116,10 @@ func (f *flatFile) editVariable(old *statement, value string) (edit, error) {
 // formatVariable writes a value in the file's style, and warns if a reader of that style may get another value.
 // quote is the preferred quotation mark, or 0 for none.
 func (f *flatFile) formatVariable(value string, old flatfile.Assignment, quote byte) (string, error) {
+	// Quotes decide whether readers expand a $, so a copy keeps those of its source.
+	if f.copied != nil {
+		return f.copied.Raw, nil
+	}
 	// A $ in the new value may be meant as a reference if it starts ${, or if the old value had a $ that readers
 	// expand. Quoting it would silently make it literal, so it is refused.
 	wasExpanded := quote != '\'' && strings.Contains(old.Value, "$")

@@ -18,6 +18,7 @@ func patchNested(
 	if err != nil {
 		return "", nil, err
 	}
+	file.limitsResult = patch.contains(func(n *node) bool { return n.isCopied })
 	wanted, err := file.wantedRoots(patch)
 	if err != nil {
 		return "", nil, err
@@ -48,6 +49,9 @@ func (f *nestedFile) rewrite(wanted []*node, spansLines bool) (string, error) {
 	patched, err := applyEdits(f.text, e.edits)
 	if err != nil {
 		return "", err
+	}
+	if f.limitsResult && (len(patched) > 2*MaxCopyBytes || countMarks([]byte(patched)) > maxMarks) {
+		return "", errTooManyFields
 	}
 	roots, err := parseRoots(patched, f.format)
 	if err != nil || !slices.EqualFunc(wanted, roots, equalValues) {

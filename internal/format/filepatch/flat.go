@@ -60,6 +60,8 @@ type flatFile struct {
 	isAdded  map[string]bool
 	edits    []edit
 	warnings []string
+	// copied is the assignment that is being copied, whose Raw has the value as its source spells it.
+	copied *flatfile.Assignment
 }
 
 // patchFlat patches a properties or dotenv file. It parses the result again, and returns it only if it has exactly
@@ -266,6 +268,9 @@ func (f *flatFile) assignmentsOf(c change, exists bool) ([]flatfile.Assignment, 
 	switch {
 	case c.isRemoval():
 		return nil, nil
+	case c.assignments != nil:
+		f.copied, f.origin.Exported = &c.assignments[0], c.assignments[0].Exported
+		return c.assignments, nil
 	case f.format == document.Properties:
 		return flatten(nil, c.name(), c.value)
 	case c.value.kind == kindList:

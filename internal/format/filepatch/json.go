@@ -91,7 +91,7 @@ func (e *editor) formatJSON(n *node, indent string, isMultiline bool) string {
 		return "null"
 	case kindString:
 		return quoteJSON(n.text)
-	case kindLiteral:
+	case kindLiteral, kindAmbiguous:
 		return n.text
 	}
 	inner := indent + e.style.indent

@@ -32,6 +32,8 @@ type nestedFile struct {
 	roots []*node
 	// isSpring is set for YAML that Spring Boot probably reads.
 	isSpring bool
+	// limitsResult is set for a copy, whose result a node parses only within its limits.
+	limitsResult bool
 	// dotted caches, for an object, the names of its members by each prefix that ends before a dot or a bracket.
 	dotted   map[*node]map[string][]string
 	warnings []string
@@ -94,7 +96,7 @@ func (f *nestedFile) wantedRoots(patch *node) ([]*node, error) {
 		if f.format == document.TOML && !c.isRemoval() && c.value.contains(isNull) {
 			return nil, c.wrap(errors.New("has a null in a list, and TOML has no null"))
 		}
-		if f.format == document.YAML {
+		if f.format == document.YAML && !c.value.isCopied {
 			respellNumbers(c.value)
 		}
 		root, changes, err := f.resolve(c, defaultRoot)

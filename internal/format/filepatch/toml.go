@@ -109,6 +109,9 @@ func formatTOMLKey(name string) string {
 
 // formatTOML writes a value. A string copies the style of like, if that can hold it.
 func (e *editor) formatTOML(n, like *node) string {
+	if n.raw != "" {
+		return n.raw
+	}
 	if n.kind == kindString {
 		return e.formatTOMLString(n.text, like)
 	}

@@ -53,6 +53,10 @@ type node struct {
 	byName  map[string]*entry
 	// spelling is set in a comparison if some programs read a scalar differently than JSON shows it; see spellingsOf.
 	spelling string
+	// isCopied marks the value of a copied field. It replaces the old value as it is, even if it is null or an object.
+	isCopied bool
+	// raw is a copied scalar's text in its source. It is written instead of a new spelling.
+	raw string
 
 	// The remaining fields describe the text.
 	layout     layout
@@ -137,6 +141,9 @@ func (n *node) walk(pointer string, visit func(pointer string, n *node)) {
 
 func isNull(n *node) bool { return n.kind == kindNull }
 
+// isRemoval reports whether a value of a patch removes its field.
+func (n *node) isRemoval() bool { return n.kind == kindNull && !n.isCopied }
+
 // equalValues compares two values, ignoring their layout and the order of members.
 func equalValues(a, b *node) bool {
 	if a == b {
@@ -154,7 +161,7 @@ func equalValues(a, b *node) bool {
 
 // mergePatch implements RFC 7396, section 2. target may be nil. The result shares the unchanged members with target.
 func mergePatch(target, patch *node) *node {
-	if patch.kind != kindObject {
+	if patch.kind != kindObject || patch.isCopied {
 		return patch
 	}
 	if target == nil || target.kind != kindObject {
@@ -165,12 +172,12 @@ func mergePatch(target, patch *node) *node {
 		switch value := patch.member(member.name); {
 		case value == nil:
 			merged.add(member)
-		case value.kind != kindNull:
+		case !value.isRemoval():
 			merged.add(&entry{name: member.name, value: mergePatch(member.value, value)})
 		}
 	}
 	for _, member := range patch.entries {
-		if member.value.kind != kindNull && target.member(member.name) == nil {
+		if !member.value.isRemoval() && target.member(member.name) == nil {
 			merged.add(&entry{name: member.name, value: mergePatch(nil, member.value)})
 		}
 	}

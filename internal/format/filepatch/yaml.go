@@ -188,6 +188,8 @@ func fitsBlockScalar(n *node) bool {
 // formatYAMLFlow writes a value on one line. A string gets the quotation mark quote, if that can hold it.
 func formatYAMLFlow(n *node, quote string) string {
 	switch {
+	case n.raw != "":
+		return n.raw
 	case n.kind == kindNull:
 		return "null"
 	case n.kind == kindString:

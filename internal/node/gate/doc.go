@@ -30,6 +30,8 @@
 //	sensitive.go       sensitive prefixes in headers and errors
 //	audit.go           decision counts, request IDs and audit lines
 //	read.go            View, Get, List and Render
+//	effective.go       what the readers of some layers get, and edits that store nothing
+//	preview.go         what a rollout or a write would change for readers
 //	forward.go         what a call needs when a peer serves its read
 //	readers.go         Report and Readers
 //	write.go           Put, Delete, Txn and the other writes

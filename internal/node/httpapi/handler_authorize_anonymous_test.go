@@ -204,7 +204,7 @@ func TestNoRuleIsAdvisedForWritesOrSensitiveKeys(t *testing.T) {
 		revertPost("?dry-run=1", "1"), as(appToken, getOf("/v1/kv/pay/a")), as("wrong", getOf("/v1/kv/pay/a")),
 	}
 	for _, q := range validRequests() {
-		if q.method != "GET" && q.target != "/v1/batch" {
+		if q.method != "GET" && !slices.Contains([]string{"/v1/batch", "/v1/fields/pay", "/v1/preview/pay"}, q.target) {
 			requests = append(requests, as("", q))
 		}
 	}

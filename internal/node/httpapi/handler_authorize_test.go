@@ -31,7 +31,7 @@ func specifiedRights(method, path string) []access.Right {
 	case (resource == "schemas" && method != "GET" && method != "HEAD") || resource == "rollback":
 		return []access.Right{access.Right(resource), access.Read}
 	case resource == "txn" || resource == "check" || resource == "revert" || resource == "rollouts" || method == "PATCH" ||
-		((resource == "releases" || resource == "channels") && (method == "PUT" || method == "DELETE")):
+		resource == "edit" || ((resource == "releases" || resource == "channels") && (method == "PUT" || method == "DELETE")):
 		return []access.Right{access.Write, access.Read}
 	case method == "PUT" || method == "DELETE":
 		return []access.Right{access.Write}

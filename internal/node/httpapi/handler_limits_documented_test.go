@@ -149,6 +149,10 @@ func jsonProbes(o operation, q request) []probe {
 		limit, most = "can-i body", 272<<10
 	case "/v1/txn", "/v1/check":
 		limit, most = "transaction body", 8<<20
+	case "/v1/fields/{namespace}", "/v1/edit/{namespace}":
+		limit, most = "body of a question about fields", 2<<20
+	case "/v1/preview/{namespace}":
+		limit, most = "preview body", 8<<20
 	case "/v1/batch":
 		limit, most = "batch body", 1<<20
 	case "/v1/rollback/{namespace}", "/v1/revert/{namespace}":

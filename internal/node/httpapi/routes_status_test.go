@@ -295,7 +295,7 @@ func TestEveryStatusIsAnsweredAsDocumented(t *testing.T) {
 	for _, one := range slices.Concat(successes(), clientErrorCases(), failures(), timeouts(), schemaCases(),
 		refusalCases(),
 		releaseCases(), channelCases(), allChannelsCases(), settingsCases(), purgeCases(), changeCases(),
-		pairsCases(), faultsEverywhere(), readMismatches(), accessCases(), accessErrorCases(t)) {
+		pairsCases(), effectiveCases(), faultsEverywhere(), readMismatches(), accessCases(), accessErrorCases(t)) {
 		one.run(t)
 		if one.method == http.MethodGet {
 			one.method, one.name = http.MethodHead, "HEAD: "+one.name

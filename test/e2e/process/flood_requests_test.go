@@ -5,6 +5,7 @@ package process
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,7 +64,24 @@ var (
 // largestRequests lists the floods. Those that need history come before the writes
 // that prune it.
 func largestRequests(before floodRevisions) []flood {
-	return append(largestReads(before), largestWrites(before)...)
+	return slices.Concat(largestReads(before), largestQuestions(), largestWrites(before))
+}
+
+// largestQuestions lists the floods that ask what readers would get.
+func largestQuestions() []flood {
+	// A YAML file of about 200 KiB.
+	manyFields := "{" + joined(18_000, func(i int) string { return fmt.Sprintf("f%d: 1", i) }) + "}"
+	return []flood{
+		{route: "POST /v1/fields/{namespace}", target: "/v1/fields/many",
+			body: `{"layers":["0/","1/"],"keys":[` + joined(1000, func(i int) string {
+				return fmt.Sprintf(`{"name":"%d","fields":true}`, i)
+			}) + `]}`},
+		{route: "POST /v1/preview/{namespace}", target: "/v1/preview/many",
+			body: `{"layers":["0/"],"writes":[{"op":"put","key":"0/a.yaml","text":"` + manyFields + `"}]}`},
+		{route: "POST /v1/edit/{namespace}", target: "/v1/edit/many",
+			body: `{"target":{"key":"0/a.yaml","text":"` + manyFields + `"},` +
+				`"copy":{"layers":["0/"],"key":{"name":"a.yaml"},"field":"/f0","source":{"text":"f0: 2"}}}`},
+	}
 }
 
 func largestReads(before floodRevisions) []flood {

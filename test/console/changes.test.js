@@ -156,12 +156,13 @@ test('an upload does not replace a pending edit', async (t) => {
   await commit(cluster, 'files', { 'typed/pool': '1' });
   const page = await visit(t, '#/keys/files/typed/');
   await page.evaluate(async () => {
-    const { stage } = await import('./lib/tray.js');
-    stage({ namespace: 'files', key: 'typed/new', base: null, value: { type: 'text/plain', text: 'typed' }, kind: 'edit' });
+    const { edits } = await import('./lib/tray.js');
+    edits.stage([{ namespace: 'files', key: 'typed/new', base: null, value: { type: 'text/plain', text: 'typed' }, kind: 'edit' }]);
   });
   await page.locator('[type=file]').setInputFiles({ name: 'new', mimeType: 'text/plain', buffer: Buffer.from('uploaded') });
-  await see(page, 'This would replace your edit of typed/new');
-  assert.equal(await page.evaluate(async () => (await import('./lib/tray.js')).staged('files', 'typed/new').value.text), 'typed');
+  await see(page, 'This would replace your unpublished change of typed/new');
+  await click(page, 'Cancel');
+  assert.equal(await page.evaluate(async () => (await import('./lib/tray.js')).edits.item('files', 'typed/new').value.text), 'typed');
 });
 
 test('sensitive values stay out of the page until revealed, and out of storage', async (t) => {

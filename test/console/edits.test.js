@@ -2,9 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import { copyField } from '../../internal/node/console/static/lib/copy-field.js';
 import { startCluster } from './harness/cluster.js';
-import { send } from './harness/data.js';
+import { copyField, send } from './harness/data.js';
 import { FORMATS, Random, edited, paths, print, randomField, randomFields, randomFormatting, randomValue } from './harness/files.js';
 
 const cluster = await startCluster();
@@ -40,7 +39,7 @@ async function promotion(random, format, key, awkward) {
   await store({ [`source/${key}`]: source, [`target/${key}`]: target });
   const [from, into] = await Promise.all([parse(`source/${key}`), parse(`target/${key}`)]);
   const pointer = from && into && random.pick(Object.keys(from).filter((field) => !isDeepStrictEqual(from[field], into[field])));
-  return pointer && { result: copyField(pointer, source, target, format), want: { ...into, [pointer]: from[pointer] }, story: { pointer, source, target } };
+  return pointer && { result: await copyField(cluster, key, pointer, source, target), want: { ...into, [pointer]: from[pointer] }, story: { pointer, source, target } };
 }
 
 /** Reverts an edit after somebody edited other fields. Each edit changes, removes or adds one or two fields. */

@@ -110,14 +110,14 @@ test('chosen layers are in the address, and the commands deliver what the page s
 });
 
 test('a whole file is compared before it is promoted, and a field that is unsafe to copy goes to the editor', async (t) => {
-  await commit(cluster, 'whole', { 'qa/app.yaml': 'a: &n 1\nb: *n\n', 'prod/app.yaml': 'a: 2\nb: 2\n', 'qa/bad.yaml': 'a: [\n' });
+  await commit(cluster, 'whole', { 'qa/app.yaml': 'a: &n 1\nb: *n\n', 'prod/app.yaml': 'b: &n 2\na: *n\n', 'qa/bad.yaml': 'a: [\n' });
   const page = await visit(t, '#/environments/whole/', { failedRequests: /409/ });
   assert.deepEqual(await row(page, 'b'), ['1', '2 (differs)']);
   await see(page, /can't be compared.*qa\/bad.yaml/);
   await click(page, 'Promote b of app.yaml to prod');
   await click(page, 'Open the editor');
   await see(page.getByRole('region', { name: 'Value to promote' }).locator('pre'), '1');
-  await replaceText(page, 'b: 2', 'b: 1');
+  await replaceText(page, 'b: &n 2\na: *n', 'b: 1\na: 2');
   await save(page);
   await click(page, 'Compare app.yaml with prod');
   await see(page.locator('dialog ins'), '&n');
@@ -130,7 +130,7 @@ test('a whole file is compared before it is promoted, and a field that is unsafe
 test('Promote takes JSON with comments and arrays of tables, and keeps export', async (t) => {
   const files = [
     ['app.json', 'pool', '{"pool": 32}', '// ours\n{\n  "pool": 8, // tuned\n}\n', '// ours\n{\n  "pool": 32, // tuned\n}\n'],
-    ['app.toml', 'db', '[[db]]\nhost = "a"\n[[db]]\nhost = "b"\n', '[[db]]\nhost = "a"\n[log]\nn = 1\n', '[[db]]\nhost = "a"\n[[db]]\nhost = "b"\n[log]\nn = 1\n'],
+    ['app.toml', 'db', '[[db]]\nhost = "a"\n[[db]]\nhost = "b"\n', '[[db]]\nhost = "a"\n[log]\nn = 1\n', '[[db]]\nhost = "a"\n\n[[db]]\nhost = "b"\n[log]\nn = 1\n'],
     ['app.env', 'POOL', 'POOL=32\n', 'export HOST=h\n', 'export HOST=h\nexport POOL=32\n'],
   ];
   for (const [name, , source, target] of files) await commit(cluster, 'forms', { [`qa/${name}`]: source, [`prod/${name}`]: target });
@@ -162,7 +162,7 @@ test('a promotion reaches no other item after somebody sorted the list', async (
 test('no field is promoted between SOPS files', async (t) => {
   const file = (data) => `pool: ENC[AES256_GCM,data:${data}]\nsops:\n  mac: ENC[AES256_GCM,data:${data}]\n`;
   await commit(cluster, 'sops', { 'qa/app.yaml': file('YQ=='), 'prod/app.yaml': file('Yg==') });
-  const page = await visit(t, '#/environments/sops/');
+  const page = await visit(t, '#/environments/sops/', { failedRequests: /409/ });
   await click(page, 'Promote pool of app.yaml to prod');
   await see(page, 'This file is encrypted');
 });

@@ -21,8 +21,8 @@ export default [
     rules: {
       'no-console': 'error',
       'no-restricted-syntax': ['error', {
-        selector: String.raw`TemplateElement[value.raw=/\n *\x2f[\x2f*]/]`,
-        message: 'The server would strip this line of the template literal as a comment.',
+        selector: String.raw`TemplateElement[value.raw=/\n( |\x2f[\x2f*])/]`,
+        message: 'The server strips indentation and comment lines, also inside a template literal.',
       }],
       'no-restricted-properties': ['error', ...['innerHTML', 'outerHTML', 'insertAdjacentHTML'].map(
         (property) => ({ property, message: 'Build elements with lib/dom.js, so that text stays text.' }))],

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { findAmbiguousList } from '../../internal/node/console/static/lib/numbered.js';
 import { lineAt, outline } from '../../internal/node/console/static/lib/outline.js';
-import { copyField } from '../../internal/node/console/static/lib/copy-field.js';
 import { UndoHistory } from '../../internal/node/console/static/lib/undo.js';
 
 /** Returns the line and text of each field. */
@@ -56,70 +55,6 @@ test('outline gives no span to a field deeper than 64 levels', () => {
   const fields = read(`${indented('a:')} end\nz: 1`, 'yaml');
   assert.match(fields['/a'.repeat(64)][1], /^a:.* end$/s);
   assert.deepEqual(fields['/z'], [101, '1']);
-});
-
-test('a promoted field changes only its own lines', () => {
-  const source = 'db:\n  pool: 0755 # theirs\n  hosts:\n    - a\n    - b\n  note: |\n    x\n';
-  for (const [syntax, pointer, from, target, want] of [
-    ['yaml', '/db/pool', source, '\uFEFF# top\r\ndb:\r\n    pool: 8 # ours\r\nz: 1\r\n', '\uFEFF# top\r\ndb:\r\n    pool: 0755 # ours\r\nz: 1\r\n'],
-    ['yaml', '/db/hosts', source, 'db:\n    pool: 8 # ours\nz: 1', 'db:\n    pool: 8 # ours\n    hosts:\n      - a\n      - b\nz: 1\n'],
-    ['yaml', '/db/note', source, 'db:\n  note: y # ours', 'db:\n  note: | # ours\n    x\n'],
-    ['yaml', '/db/pool', source, '', 'db:\n  pool: 0755 # theirs\n'],
-    ['yaml', '/db/pool', source, '---\n# empty\n', '---\n# empty\ndb:\n  pool: 0755 # theirs\n'],
-    ['yaml', '/db/pool', source, 'db:\nz: 1\n', 'db:\n  pool: 0755 # theirs\nz: 1\n'],
-    ['yaml', '/db/pool', source, 'db: {host: h}\n', 'db: {host: h, pool: 0755}\n'],
-    ['yaml', '/db/hosts', source, 'db: {host: h}\n', undefined],
-    ['yaml', '/db/pool', source, 'db: text\n', undefined],
-    ['yaml', '/db/pool', source, 'db:\n- item\n', undefined],
-    ['yaml', '/db/pool', source, 'db: &db\n  pool: 1\nother: *db\n', undefined],
-    ['yaml', '/db/pool', source, 'db:\n  pool: 1\n---\ndb:\n  pool: 2\n', undefined],
-    ['yaml', '/db/note', source, 'db:\n  pool: 1\n    # would become text\n', undefined],
-    ['yaml', '/db/note', source, 'db:\n  pool: 1\n       \nz: 1\n', undefined],
-    ['yaml', '/db/pool', source, 'db:\n  key: |\n    would gain a newline', undefined],
-    ['yaml', '/key', 'key: |\n  would gain a newline', 'z: 1\n', undefined],
-    ['yaml', '/unit', 'unit: 5\u00A0\n', 'unit: 1\n', 'unit: 5\u00A0\n'],
-    ['json', '/n', '{"n": 2// theirs\n}', '{\n  "z": 1 // ours\n}', '{\n  "z": 1, // ours\n  "n": 2\n}'],
-    ['json', '/n', '{"n": 3}', '{"n": 1, "n": 2}', undefined],
-    ['toml', '/db/n', '[db]\nn = 3\n', '[[db]]\nn = 1\n[[db]]\nn = 2\n', undefined],
-    ['toml', '/s', 's = """say "a""""\n', 's = ""\n', 's = """say "a""""\n'],
-    ['properties', '/n', 'n=3\n', 'n=1\n#---\nspring.config.activate.on-profile=eu\nn=2\n', undefined],
-    ['dotenv', '/KEY', 'KEY= "a\nb"\n', '', 'KEY= "a\nb"\n'],
-    ['json', '/a/n', '{"a": {"n": 1.10e+400}}', '{\n  "a": {"n": 1},\n  "z": 2\n}', '{\n  "a": {"n": 1.10e+400},\n  "z": 2\n}'],
-    ['json', '/a/n', '{"a": {"n": [1]}}', '{\n  "z": 2\n}\n', '{\n  "z": 2,\n  "a": {"n": [1]}\n}\n'],
-    ['json', '/n', '{"n": 1}', '', '{"n": 1}\n'],
-    ['json', '/a/n', '{"a": {"n": 1}}', '{"a": 7}', undefined],
-    ['toml', '/db/pool', '[db]\npool = 9\n', 'n = 1\n[db]\nhost = "h"\n[z]\n', 'n = 1\n[db]\nhost = "h"\npool = 9\n[z]\n'],
-    ['toml', '/n', 'n = 2\n', '[db]\n', 'n = 2\n[db]\n'],
-    ['properties', '/db/pool', 'db.pool=9\n', '# c\ndb.pool = 1\nz=1', '# c\ndb.pool=9\nz=1'],
-    ['yaml', '/n', 'n: 2\nc: "a, *b"\n', 'a: &a 1\nb: *a\nn: 1\n', 'a: &a 1\nb: *a\nn: 2\n'],
-    ['yaml', '/a', 'a: 2\n', 'a: &a 1\nb: *a\n', undefined],
-    ['yaml', '/b', 'a: &a 2\nb: *a\n', 'a: &a 1\nb: 1\n', undefined],
-    ['yaml', '/p/n', 'p:\n  n: 2\n', 'b: &b\n  n: 1\np:\n  <<: *b\n', 'b: &b\n  n: 1\np:\n  <<: *b\n  n: 2\n'],
-    ['yaml', '/p/o/n', 'p:\n  o:\n    n: 2\n', 'b: &b\n  o: {m: 1}\np:\n  <<: *b\n', undefined],
-    ['yaml', '/n', 'a: 1\n# why\nn: 2\n', 'a: 1\n', 'a: 1\n# why\nn: 2\n'],
-    ['yaml', '/l', 'l: [b]\n', 'l: # ours\n- a\n', 'l: [b] # ours\n'],
-    ['toml', '/db/pool', '[db]\npool = 9 # theirs\n', 'db.host = "h"\n[z]\n', 'db.host = "h"\ndb.pool = 9 # theirs\n[z]\n'],
-    ['toml', '/db/pool', 'db.pool = 9\n', 'db = { host = "h" } # ours\n', 'db = { host = "h", pool = 9 } # ours\n'],
-    ['toml', '/db/n', '[db]\nn = 3\n', '[[db]]\nn = 1\n', undefined],
-    ['toml', '/db', 'db = 1\n', 'db.host = "h"\n', undefined],
-    ['properties', '/l', 'l[0]=x\n', 'l[0]=a\nz=1\nl[1]=b\n', 'l[0]=x\nz=1\n'],
-    ['properties', '/db', 'db=x\n', 'db.pool=1\n', undefined],
-    ['dotenv', '/POOL', 'POOL=9 # theirs\n', 'export POOL="1" # ours\n', 'export POOL=9 # ours\n'],
-    ['dotenv', '/POOL', 'POOL="9"\n', 'Z=1', 'Z=1\nPOOL="9"\n'],
-    ['dotenv', '/POOL', 'POOL=9\n', 'export Z=1\n', 'export Z=1\nexport POOL=9\n'],
-    ['dotenv', '/POOL', 'export POOL=9\n', '', 'export POOL=9\n'],
-    ['dotenv', '/POOL', 'export POOL=9\n', '\uFEFFexport Z=1\r\n', '\uFEFFexport Z=1\r\nexport POOL=9\r\n'],
-    ['json', '/n', '{"n": 2}', '{\n  "z": 1, /* ours */\n}', '{\n  "z": 1, /* ours */\n  "n": 2,\n}'],
-    ['toml', '/db', '[[db]] # theirs\nn = 3\n[db.tls]\non = true\n[z]\n', '# ours\n[[db]]\nn = 1\n\n[[db]]\nn = 2\n\n# last\n[z]\n',
-      '# ours\n[[db]] # theirs\nn = 3\n[db.tls]\non = true\n\n# last\n[z]\n'],
-    ['toml', '/db', '[[db]]\n[y]\n[[db]]\n[[db.r]]\nn = 3', '[[db]]\nn = 1\n[z]\nm = 1\n[[db]]\nn = 2', '[[db]]\n\n[[db]]\n[[db.r]]\nn = 3\n[z]\nm = 1\n'],
-    ['toml', '/in/cpu', '[[in.cpu]]\nn = 3\n', '[[in.disk]]\r\nn = 1\r\n', '[[in.disk]]\r\nn = 1\r\n\r\n[[in.cpu]]\r\nn = 3\r\n'],
-    ['toml', '/db', '[[db]]\nn = 3\n', 'db = [\n  {n = 1},\n]\nz = 1\n', 'z = 1\n\n[[db]]\nn = 3\n'],
-    ['toml', '/db', 'db = []\n', 'z = 1\n[[db]]\nn = 1\n', 'z = 1\ndb = []\n'],
-    ['toml', '/db', '[[db]]\nn = 3\n', '[db]\nn = 1\n', undefined],
-    ['toml', '/db/0/n', '[db.0]\nn = 3\n', '[[db]]\nn = 1\n', undefined],
-    ['yaml', '/l/0/n', 'l:\n  0:\n    n: 2\n', 'l:\n- n: 1\n', undefined],
-  ]) assert.equal(copyField(pointer, from, target, syntax), want, `${pointer} into ${JSON.stringify(target)}`);
 });
 
 test('a numbered name is promoted only where its number means the same item', () => {

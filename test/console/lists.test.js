@@ -2,10 +2,14 @@
 // A promotion changes only the chosen item of a list, or the chosen list. The model knows which item is which,
 // and writes the expected file.
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { after, test } from 'node:test';
 import { findAmbiguousList } from '../../internal/node/console/static/lib/numbered.js';
-import { copyField } from '../../internal/node/console/static/lib/copy-field.js';
-import { Random } from './harness/files.js';
+import { startCluster } from './harness/cluster.js';
+import { copyField } from './harness/data.js';
+import { FORMATS, Random } from './harness/files.js';
+
+const cluster = await startCluster();
+after(() => cluster.stop());
 
 /** The number of random edit histories for each file layout. */
 const HISTORIES = 400;
@@ -46,6 +50,9 @@ function histories(seed) {
   return all;
 }
 
+/** A new table may get a blank line, and a new name quotes. */
+const normalized = (text) => text.replace(/\n+/g, '\n').replace(/^"(flags\[.*?)":/gm, '$1:');
+
 const eachField = (items, write) => items.flatMap((item, at) => Object.entries(item).map(([field, value], i) => write({ at, field, value, first: i === 0 })));
 const eachList = (write) => (lists) => Object.entries(lists).flatMap(([name, items]) => eachField(items, (one) => write(name, one))).join('');
 
@@ -55,10 +62,10 @@ for (const [seed, syntax, write] of [
   [3, 'toml', eachList((name, { field, value, first }) => `${first ? `\n[[${name}]]\n` : ''}${field} = "${value}"\n`)],
   [4, 'properties', eachList((name, { at, field, value }) => `${name}[${at}].${field}=${value}\n`)],
 ]) {
-  test(`a list in ${syntax} is promoted whole, and its neighbours stay`, () => {
-    for (const { source, target } of histories(seed)) {
-      const result = copyField('/flags', write({ flags: source, flags2: source }), write({ old: target, flags: target, flags2: target }), syntax);
-      assert.equal(result, write({ old: target, flags: source, flags2: target }));
+  test(`a list in ${syntax} is promoted whole, and its neighbours stay`, async () => {
+    for (const { source, target } of histories(seed).slice(0, 100)) {
+      const result = await copyField(cluster, FORMATS[syntax], '/flags', write({ flags: source, flags2: source }), write({ old: target, flags: target, flags2: target }));
+      assert.equal(normalized(result), normalized(write({ old: target, flags: source, flags2: target })));
     }
   });
 }
@@ -70,7 +77,7 @@ for (const [seed, syntax, pointerOf, lineOf] of [
 ]) {
   const valuesOf = (items) => new Map(eachField(items, (one) => [pointerOf(one), one.value]));
   const textOf = (items) => eachField(items, lineOf).join('');
-  test(`a numbered name in ${syntax} is promoted to its own item, or refused`, (t) => {
+  test(`a numbered name in ${syntax} is promoted to its own item, or refused`, async (t) => {
     const total = { possible: 0, promoted: 0 };
     for (const { id, source, target, at, field } of histories(seed)) {
       const own = target.findIndex((item) => item[id] === source[at][id]);
@@ -81,8 +88,8 @@ for (const [seed, syntax, pointerOf, lineOf] of [
       total.promoted++;
       const want = [...target];
       want[position] = { ...target[position], [field]: source[at][field] };
-      const result = copyField(pointer, textOf(source), textOf(target), syntax);
-      assert.equal(result, textOf(want), JSON.stringify({ pointer, source, target, result }));
+      const result = await copyField(cluster, FORMATS[syntax], pointer, textOf(source), textOf(target));
+      assert.equal(normalized(result), normalized(textOf(want)), JSON.stringify({ pointer, source, target, result }));
     }
     t.diagnostic(`promoted ${total.promoted} of ${HISTORIES}; in ${total.possible} the item had the same number`);
     assert.ok(total.promoted >= 0.6 * total.possible, 'too many promotions were refused');

@@ -58,6 +58,9 @@ func stripComments(script []byte) []byte {
 	})
 }
 
+// indentation matches the spaces at the start of a line. ESLint forbids them inside a template literal.
+var indentation = regexp.MustCompile(`(?m)^ +`)
+
 // assets maps URL paths to files. It compresses them at the first request.
 var assets = sync.OnceValues(func() (map[string]*asset, error) {
 	all := map[string]*asset{}
@@ -71,7 +74,7 @@ var assets = sync.OnceValues(func() (map[string]*asset, error) {
 			return err
 		}
 		if path.Ext(name) == ".js" {
-			plain = stripComments(plain)
+			plain = indentation.ReplaceAll(stripComments(plain), nil)
 		}
 		var compressed bytes.Buffer
 		zip.Reset(&compressed)

@@ -9,7 +9,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
-export const TIMEOUT = 60_000;
+/** A shorter CONSOLE_TIMEOUT_MS makes a failing test end sooner. */
+export const TIMEOUT = Number(process.env.CONSOLE_TIMEOUT_MS ?? 60_000);
 const program = process.env.CONCLAVE_NODE ?? fileURLToPath(new URL('../../../bin/node', import.meta.url));
 
 /** Repeats check until it returns a truthy value without throwing. */

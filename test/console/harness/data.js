@@ -51,3 +51,15 @@ export function expireTokens(cluster, name) {
 export function enforce(cluster, namespace, ...rules) {
   return send(cluster, 'PUT', `/v1/access/${namespace}`, { mode: 'enforced', rules });
 }
+
+/** Has the node copy a field between two texts of one file. Returns undefined if it refuses. */
+export async function copyField(cluster, name, field, source, target) {
+  const body = JSON.stringify({
+    target: { key: `prod/${name}`, type: 'text/plain', text: target },
+    copy: { layers: ['prod/'], key: { name }, field, source: { type: 'text/plain', text: source } },
+  });
+  const reply = await fetch(`${cluster.url}/v1/edit/copies`, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body });
+  const { text, detail } = await reply.json();
+  if (![200, 409].includes(reply.status)) throw new Error(`copy of ${field}: ${detail}`);
+  return text;
+}

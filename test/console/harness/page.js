@@ -64,3 +64,8 @@ export async function newTab(page) {
   await tab.goto(page.url());
   return tab;
 }
+
+export const tray = (page) => page.getByRole('dialog', { name: 'Review changes' });
+
+/** Waits until the page no longer holds a text, visible or not. */
+export const seeNo = (page, text) => until(`the page has no ${text}`, async () => !(await page.content()).includes(text));

@@ -3,12 +3,12 @@ import { watchCluster } from './lib/cluster.js';
 import { joinTabs, setToken } from './lib/credential.js';
 import { byID, fill, h, refill } from './lib/dom.js';
 import { on } from './lib/events.js';
-import { Problem } from './lib/http.js';
 import { currentRoute } from './lib/route.js';
-import { restartHeartbeat, session } from './lib/session.js';
+import { restartHeartbeat, session, tokenHasEnded } from './lib/session.js';
+import { settledCaller } from './lib/tray.js';
 import { restoreScroll, trackScroll } from './lib/visit.js';
 import { showPage } from './ui/page.js';
-import { emptyState, linkButton, loading, problemNotice } from './ui/parts.js';
+import { emptyState, linkButton, loading } from './ui/parts.js';
 import { finishSignIn, signInPrompt } from './ui/signin.js';
 import { STORE_PAGES } from './views/pages.js';
 import { focusContent, showRouteInBar, startShell } from './views/shell.js';
@@ -18,10 +18,13 @@ import { inWorkspace, workspace } from './views/workspace.js';
 
 /**
  * The mounted page. It is replaced only when its id changes, which aborts `lifetime`. A namespace's page (the
- * workspace) stays mounted across its routes, and `show` passes it each route.
- * @type {{id: string, lifetime: AbortController, show?: (route: Route) => void}}
+ * workspace) stays mounted across its routes, and `show` passes it each route. `covered` holds its elements
+ * while the token has ended.
+ * @type {{id: string, lifetime: AbortController, show?: (route: Route) => void, covered?: Node[]}}
  */
 let page = { id: '', lifetime: new AbortController() };
+
+const TOUR = { load: () => import('./tour/tour.js').then((m) => m.tourView), css: ['../tour/tour'] };
 
 /** Signs in with the token of a #token= URL, and removes the token from the URL. */
 function takeTokenFromURL() {
@@ -50,7 +53,8 @@ function navigate() {
 /** Shows the current route. It mounts a new page if the route or the caller needs one. */
 function render() {
   const route = currentRoute();
-  const { caller, namespace, problem } = session;
+  const { namespace, problem } = session;
+  const caller = settledCaller();
   if (namespaceOf(route) !== namespace) return; // A hashchange event follows.
   showRouteInBar(route, namespace);
   const section = route.view === 'tour' ? 'How Raft works' : STORE_PAGES[route.view]?.nav ?? 'Console';
@@ -61,12 +65,33 @@ function render() {
     : JSON.stringify([namespace || location.hash, caller ? { ...caller, expires: 0, tokenID: 0 } : problem?.status]);
   if (id !== page.id) {
     page.lifetime.abort();
+    closeDialogsWithValues();
     page = { id, lifetime: new AbortController() };
     const { signal } = page.lifetime;
     if (namespace && caller) page.show = workspace(byID('main'), namespace, caller, signal);
     else refill(byID('main'), storePage(route, caller, signal));
   }
   page.show?.(route);
+  cover(tokenHasEnded() && route.view !== 'tour');
+}
+
+/**
+ * Takes the page out of the document, or puts it back. It stays mounted, because a renewal may bring a new token.
+ * @param {boolean} isCovered
+ */
+function cover(isCovered) {
+  if (isCovered === Boolean(page.covered)) return;
+  const { covered } = page;
+  page.covered = isCovered ? [...byID('main').childNodes] : undefined;
+  fill(byID('main'), covered ?? h('div', { class: 'page stack' }, signInPrompt()));
+  if (isCovered) closeDialogsWithValues();
+}
+
+// The drawer covers its values itself, so that the user can sign in and go on.
+function closeDialogsWithValues() {
+  for (const dialog of document.querySelectorAll('dialog')) {
+    if (dialog.matches(':not(.drawer):has(.change)')) dialog.close();
+  }
 }
 
 /**
@@ -77,26 +102,16 @@ function render() {
  */
 function storePage({ view, query }, caller, signal) {
   const element = h('div', { class: 'page stack' });
-  if (view === 'tour') return fill(element, tourView(signal));
+  if (view === 'tour') {
+    showPage(element, TOUR, { signal });
+    return element;
+  }
   if (!caller) return fill(element, session.problem?.status === 401 ? signInPrompt() : loading());
   if (!Object.hasOwn(STORE_PAGES, view)) {
     return fill(element,
       emptyState('search', 'No such page', 'Check the address.', linkButton('Go to the home page', '#/')));
   }
   showPage(element, STORE_PAGES[view], { caller, signal, query });
-  return element;
-}
-
-/**
- * Returns an element that loads the Raft tour on demand, and shows it until the signal aborts.
- * @param {AbortSignal} signal
- */
-function tourView(signal) {
-  const element = h('div', {}, loading());
-  import('./tour/tour.js').then(({ mount }) => {
-    // mount shows the tour at once, and returns the function that unmounts it.
-    if (!signal.aborted) signal.addEventListener('abort', mount(fill(element)));
-  }).catch((error) => fill(element, problemNotice(Problem.from(error))));
   return element;
 }
 

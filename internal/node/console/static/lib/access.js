@@ -1,7 +1,9 @@
 // Reads, compares and writes access documents, which say who may do what. Each namespace has one. The namespace ''
 // selects the cluster-wide document (the store's), which also holds the groups and tokens.
-import { Problem, get, post, request } from './http.js';
+import { get, post, request } from './http.js';
+import { Problem } from './problem.js';
 import { covers } from './rights.js';
+import { isPrefix } from './route.js';
 import { base64url } from './value.js';
 /** @import {Caller} from './rights.js' */
 
@@ -61,7 +63,7 @@ export async function readRules(namespace, signal) {
   return { rules, etag, now: Date.parse(headers.get('Date') ?? '') || Date.now() };
 }
 
-/** Returns the store's document, or null if the caller may not read it. @param {AbortSignal} signal */
+/** Returns the store's document, or null if the caller may not read it. @param {AbortSignal} [signal] */
 export async function readStoreRules(signal) {
   return managesAccess(await get('whoami', {}, signal)) ? (await readRules('', signal)).rules : null;
 }
@@ -87,6 +89,35 @@ export async function keepsAccess(namespace, policy) {
   // The store's document also lists the tokens, so the caller's own token must still be in it.
   const { tokenID } = await get('whoami');
   return allowed && policy.tokens.some((token) => idOfToken(token) === tokenID);
+}
+
+/** The review looks up this many keys of a rule. */
+const MAX_CHECKED_KEYS = 20;
+
+/**
+ * Describes the keys, tokens and groups of a rule that match nothing now, or a sensitive prefix that doesn't. They may
+ * be meant for later, but are more often misspelled. It skips what the caller may not read.
+ * @param {string} namespace @param {{who?: string[], keys?: string[], sensitive?: string}} names
+ */
+export async function unmatchedIn(namespace, { who = [], keys = [], sensitive }) {
+  /** Returns the first key with a prefix, '' if there is none, or undefined if that is unknown. @param {string} prefix */
+  const firstKey = (prefix) => get(`keys/${namespace}`, { prefix, limit: 1 })
+    .then(({ entries }) => entries[0]?.key ?? '', () => undefined);
+  const texts = [];
+  for (const name of namespace ? [...keys.slice(0, MAX_CHECKED_KEYS), sensitive] : []) {
+    const first = name ? await firstKey(name) : undefined;
+    const isOneKey = name !== sensitive && !isPrefix(name ?? '');
+    if (!name || first === undefined || (isOneKey ? first === name : first)) continue;
+    let hint = '';
+    if (name.startsWith(`${namespace}/`)) hint = ' Leave out the namespace.';
+    else if (isOneKey && await firstKey(`${name}/`)) hint = ` For the folder, write ${name}/.`;
+    texts.push(`${isOneKey ? 'There is no key' : 'No key starts with'} ${name}.${hint}`);
+  }
+  const store = who.some((subject) => /^(token|group):/.test(subject)) && await readStoreRules().catch(() => null);
+  if (!store) return texts;
+  const known = [...store.tokens.map(({ name }) => `token:${name}`), ...Object.keys(store.groups).map((name) => `group:${name}`)];
+  const unknown = who.filter((subject) => /^(token|group):/.test(subject) && !known.includes(subject));
+  return [...texts, ...unknown.map((subject) => `There is no ${subject}.`)];
 }
 
 /** @param {unknown} a @param {unknown} b */

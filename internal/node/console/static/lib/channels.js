@@ -1,6 +1,6 @@
 // Reads and changes channels and their rollouts.
 import { sleep } from './events.js';
-import { get, request } from './http.js';
+import { get, post } from './http.js';
 import { listOverlapping, readChanges } from './releases.js';
 import { may } from './rights.js';
 /** @import {Caller} from './rights.js' */
@@ -135,10 +135,16 @@ export const ifUnchanged = ({ revision }) => ({ 'If-Match': `"${revision}"` });
  * @param {Record<string, string>} [extraHeaders]
  */
 export function sendRolloutAction(namespace, channel, action, extraHeaders, prefix = channel.policy.prefix) {
-  const headers = { 'Content-Type': 'application/json', ...extraHeaders };
-  return request(`rollouts/${namespace}/${channel.name}`,
-    { method: 'POST', query: { prefix }, headers, body: JSON.stringify(action) });
+  return post(`rollouts/${namespace}/${channel.name}`, action, { query: { prefix }, headers: extraHeaders });
 }
+
+/**
+ * Reads a channel again, with its progress.
+ * @param {{namespace: string, signal?: AbortSignal}} viewScope @param {Channel} channel
+ * @returns {Promise<Channel>}
+ */
+export const rereadChannel = ({ namespace, signal }, { name, policy }) =>
+  get(`channels/${namespace}/${name}`, { prefix: policy.prefix }, signal);
 
 /**
  * Repeats a task while the tab is visible. Reader reports and rollout progress create no revision, so they can't be

@@ -10,6 +10,7 @@
 const bus = new EventTarget();
 const RETRY_MS = 1500;
 const MIN_DELAY_MS = 250;
+const POLL_MS = 5000;
 
 /** @param {Topic} topic */
 export function emit(topic) {
@@ -60,4 +61,15 @@ export function keepFresh(signal, task, topic = 'change') {
   on(topic, run, signal);
   run();
   return run;
+}
+
+/**
+ * Calls refresh periodically while the tab is visible, for what creates no revision, such as the reports of readers.
+ * @param {AbortSignal} signal
+ * @param {() => unknown} refresh
+ */
+export function pollWhileVisible(signal, refresh) {
+  if (signal.aborted) return;
+  const timer = setInterval(() => document.hidden || refresh(), POLL_MS);
+  signal.addEventListener('abort', () => clearInterval(timer));
 }

@@ -15,7 +15,6 @@ import { get } from './http.js';
  */
 
 const MAX_NAMED_READERS = 3;
-const POLL_MS = 5000;
 
 /** Describes the failing readers, or returns '' if there are none. @param {ReaderCounts} counts */
 export function describeFailures({ total, rejected, silent, failOnStable, rejections = [] }) {
@@ -45,17 +44,6 @@ export function readFailures({ namespace, signal }, { name, policy }) {
   const query = { prefix: policy.prefix, channel: name, state: 'rejected', limit: MAX_NAMED_READERS };
   return get(`readers/${namespace}`, query, signal)
     .then((page) => describeFailures(countReaders(page)), () => undefined);
-}
-
-/**
- * Calls refresh periodically while the tab is visible. Reader reports create no revision, so they can't be watched.
- * @param {AbortSignal} signal
- * @param {() => unknown} refresh
- */
-export function pollReaders(signal, refresh) {
-  if (signal.aborted) return;
-  const timer = setInterval(() => document.hidden || refresh(), POLL_MS);
-  signal.addEventListener('abort', () => clearInterval(timer));
 }
 
 /** Returns the reason why a reader rejected its document. @param {{reason?: string, exitStatus?: number}} reader */

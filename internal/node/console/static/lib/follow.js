@@ -2,8 +2,8 @@
 //
 // A browser opens at most six HTTP/1.1 connections to a host, across all tabs. So only visible
 // tabs that hold one of two locks open a watch. The other tabs detect changes by the revision in their heartbeats.
-import { childController, emit, sleep } from './events.js';
-import { stream } from './http.js';
+import { childController, emit, on, sleep } from './events.js';
+import { get, stream } from './http.js';
 import { touchesSensitive } from './sensitive.js';
 import { session } from './session.js';
 
@@ -54,6 +54,14 @@ async function watch({ namespace, prefix }, from, parent) {
   const { signal } = controller;
   const stop = () => controller.abort();
   document.addEventListener('visibilitychange', stop, { signal });
+  on('sensitive', () => touchesSensitive(namespace, prefix) && stop(), signal);
+  // A watch doesn't report that a prefix has become sensitive, but the headers of any listing do.
+  let probedAt = from;
+  on('session', () => {
+    if (session.revision === probedAt) return;
+    probedAt = session.revision;
+    get(`keys/${namespace}`, { prefix, limit: 1 }, signal).catch((error) => error.isDenial && emit('change'));
+  }, signal);
   let idleTimer = setTimeout(stop, IDLE_TIMEOUT_MS);
   try {
     const reply = await stream(`watch/${namespace}`,

@@ -2,6 +2,7 @@
 import { token } from './credential.js';
 import { emit } from './events.js';
 import { renewIfDue } from './login.js';
+import { Problem } from './problem.js';
 import { learnSensitive } from './sensitive.js';
 
 /**
@@ -17,40 +18,15 @@ import { learnSensitive } from './sensitive.js';
 
 const TIMEOUT_MS = 30_000;
 /** The routes that read stored data, and so take `consistency`. */
-const STORE_READS = /^(access|activity|batch|channels|diff|history|keys|kv|namespaces|pairs|releases|render|revision-at|revisions|schemas|settings|usage)(\/|$)/;
+const STORE_READS = /^(access|activity|channels|diff|history|keys|kv|namespaces|pairs|releases|render|revision-at|revisions|schemas|settings|usage)(\/|$)/;
+/** The routes that are sent with POST, but only read. */
+const POSTED_READS = /^(batch|edit|fields|preview)(\/|$)/;
 
 /**
  * The state of the connection. `stale` means that the latest read used the member's local data, unconfirmed by a
  * leader. `proxyFor` is the cluster's name as `conclave console` gives it, or empty without that proxy.
  */
 export const connection = { hasLeader: true, stale: false, proxyFor: '' };
-
-/**
- * A failed request. Status 0 means that the node gave no complete reply. The outcome 'unknown' means that a write may
- * have been applied.
- */
-export class Problem extends Error {
-  /**
-   * @param {{status: number, title: string, detail: string, code?: string, cause?: string, outcome?: string,
-   *   retryable?: boolean, errors?: {pointer: string, message: string}[]}} body
-   */
-  constructor(body) {
-    super(body.detail, { cause: body.cause });
-    this.status = body.status;
-    this.title = body.title;
-    this.code = body.code;
-    this.outcome = body.outcome;
-    this.retryable = body.retryable ?? false;
-    this.violations = body.errors ?? [];
-  }
-
-  /** Returns a Problem unchanged, and wraps any other error. @param {unknown} error */
-  static from(error) {
-    return error instanceof Problem
-      ? error
-      : new Problem({ status: 0, title: 'The console failed', detail: `${error}. Reload the page.` });
-  }
-}
 
 /** Throws the Problem for a request that got no complete response. @returns {never} */
 function noReply() {
@@ -103,8 +79,7 @@ export async function stream(path, { query = {}, reveal, ...options }) {
  * @param {Options} options
  */
 export async function streamOrStale(path, options) {
-  // A batch is sent with POST, but only reads.
-  const reads = STORE_READS.test(path) && (path === 'batch' || (options.method ?? 'GET') === 'GET');
+  const reads = POSTED_READS.test(path) || (STORE_READS.test(path) && (options.method ?? 'GET') === 'GET');
   if (!reads || options.query?.consistency) return stream(path, options);
   // The reply of a linearizable read, or a falsy value if only a local read can succeed.
   const current = connection.hasLeader && await stream(path, options).catch((error) => {
@@ -144,23 +119,36 @@ export async function request(path, options = {}) {
 }
 
 /**
- * Returns the header that attaches a message to a write.
- * @param {string} [message]
+ * Returns the header that records a user's message in the history of a write. Control characters become spaces.
  * @returns {Record<string, string>}
  */
-export const messageHeader = (message) => (message ? { 'Conclave-Reason': encodeURIComponent(message) } : {});
+export function messageHeader(message = '') {
+  const line = message.replace(/\p{Cc}/gu, ' ').trim();
+  return line ? { 'Conclave-Reason': encodeURIComponent(line) } : {};
+}
 
 /** @param {string} path @param {Options['query']} [query] @param {AbortSignal} [signal] */
 export async function get(path, query, signal) {
   return (await request(path, { query, signal })).body;
 }
 
-/** @param {string} path @param {object} body @param {Options['query']} [query] @param {boolean} [reveal] */
-export async function post(path, body, query, reveal) {
-  const headers = { 'Content-Type': 'application/json' };
-  const reply = await request(path, { method: 'POST', query, reveal, headers, body: JSON.stringify(body) });
-  return reply.body;
+/** @param {string} path @param {object} body @param {Options} [options] */
+export async function post(path, body, options = {}) {
+  return (await request(path, jsonPost(body, options))).body;
 }
+
+/** Returns the options of a POST with a JSON body. @param {object} body @param {Options} [options] @returns {Options} */
+export const jsonPost = (body, options = {}) => ({
+  ...options, method: 'POST', headers: { 'Content-Type': 'application/json', ...options.headers },
+  body: JSON.stringify(body),
+});
+
+/**
+ * Returns the header that overrides the node's refusal of a harmful change.
+ * @param {string | boolean} [force] the refusal's digest, or true for any refusal
+ * @returns {Record<string, string>}
+ */
+export const forceHeader = (force) => (force ? { 'Conclave-Force': String(force) } : {});
 
 /**
  * Posts a dry run, and returns its body with the node's `warnings`.
@@ -168,7 +156,6 @@ export async function post(path, body, query, reveal) {
  * @param {object} body
  */
 export async function postDryRun(path, body) {
-  const headers = { 'Content-Type': 'application/json' };
-  const reply = await request(path, { method: 'POST', query: { 'dry-run': 1 }, headers, body: JSON.stringify(body) });
+  const reply = await request(path, jsonPost(body, { query: { 'dry-run': 1 } }));
   return { ...reply.body, warnings: reply.warnings };
 }

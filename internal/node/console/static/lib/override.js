@@ -1,6 +1,7 @@
 // Prepares the override of a field that an environment inherits, such as db.pool of base/app.yaml in prod/app.yaml.
-import { copyField, isEncrypted } from './copy-field.js';
+import { editOnNode } from './fields.js';
 import { namesOf, outline, syntaxOf } from './outline.js';
+import { folderOf } from './route.js';
 import { isSensitive } from './sensitive.js';
 import { peekKey } from './store.js';
 import { isText, toEditor } from './value.js';
@@ -19,15 +20,16 @@ export async function withInheritedField(namespace, { key, value }, sourceKey, p
   const source = await peekKey(namespace, sourceKey);
   if (!source || isSensitive(namespace, sourceKey)) return value;
   const target = value ?? { type: source.type, text: '' };
-  const isPlainText = (/** @type {Value} */ file) => !file.hidden && isText(file) && !isEncrypted(file);
-  if (!isPlainText(source) || !isPlainText(target)) return value;
   const syntax = syntaxOf(key, target.type);
-  if (!syntax || syntax !== syntaxOf(sourceKey, source.type)) return value;
+  if (!syntax || !isText(target)) return value;
 
   // Properties and dotenv files name a field db.host instead of /db/host, and a list by its items.
   const flatName = namesOf(pointer).join('.');
   const spans = outline(toEditor(target.text ?? ''), syntax);
   if ([pointer, flatName, `${flatName}[0]`].some((name) => spans.has(name))) return value;
-  const text = copyField(pointer, source.text ?? '', target.text ?? '', syntax);
-  return text === undefined ? value : { type: target.type, text };
+  // The copy has the value that readers get already, so the other layers can't matter.
+  const layer = folderOf(key);
+  const copy = { layers: [layer], key: { name: key.slice(layer.length) }, field: pointer, source };
+  const edited = await editOnNode(namespace, key, target, { copy });
+  return typeof edited === 'string' || !isText(edited) ? value : edited;
 }

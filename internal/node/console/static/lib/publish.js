@@ -1,9 +1,11 @@
 // Checks and publishes the tray's items (the user's pending changes) as one transaction.
-import { Problem, messageHeader, request } from './http.js';
+import { forceHeader, jsonPost, messageHeader, post, request } from './http.js';
 import { syntaxOf } from './outline.js';
+import { Problem } from './problem.js';
 import { writeKey } from './store.js';
+import { storedValue, transaction } from './transaction.js';
 import { toEditor } from './value.js';
-/** @import {Item} from './tray.js' */
+/** @typedef {Parameters<typeof transaction>[0][number]} Item */
 
 /**
  * @typedef {{kind: string, severity: 'error' | 'warning', message: string, key?: string, line?: number,
@@ -11,47 +13,27 @@ import { toEditor } from './value.js';
  */
 
 /**
- * Builds a transaction. Each write is conditional on the revision that the user saw, so a retry can't apply twice.
- * @param {Item[]} items of one namespace
+ * Reports whether items only go back to earlier values. The node never refuses its own reverts as harmful, so the
+ * console overrides that refusal for these.
+ * @param {Item[]} items
  */
-const transaction = (items) => ({
-  namespace: items[0].namespace,
-  if: items.map(({ key, base }) => (base ? { key, revision: base.revision } : { key, exists: false })),
-  then: items.map(({ key, value }) => (value ? { op: 'put', key, ...value } : { op: 'delete', key })),
-});
+const goBack = (items) => items.every(({ kind }) => kind === 'revert' || kind === 'restore');
 
-/** Replaces a message's control characters with spaces. */
-const sanitizeMessage = (message = '') => message.replace(/\p{Cc}/gu, ' ').trim();
-
-/** Returns the header that records a user's message in the history of a write. @param {string} [message] */
-export const reasonHeader = (message) => messageHeader(sanitizeMessage(message));
-
-/**
- * Posts a JSON body with a message for the history.
- * @param {string} path
- * @param {object} body
- * @param {string} [message]
- * @param {AbortSignal} [signal]
- */
-function post(path, body, message, signal) {
-  const headers = { 'Content-Type': 'application/json', ...reasonHeader(message) };
-  return request(path, { method: 'POST', headers, body: JSON.stringify(body), signal });
-}
-
-/** Is like post, but returns only the reply's body. @param {Parameters<typeof post>} args */
-export const postWithMessage = async (...args) => (await post(...args)).body;
+/** Reports whether a finding is a harm to readers, which the node refuses unless it is forced. @param {Finding} finding */
+export const isHarm = ({ kind, severity }) => kind === 'harm' && severity === 'error';
 
 /** @param {Finding} finding */
-export const isSyntaxError = ({ kind, severity }) => kind === 'syntax' && severity === 'error';
+const isSyntaxError = ({ kind, severity }) => kind === 'syntax' && severity === 'error';
 
 /**
  * Has the node check the items without writing them. Comments in a JSON file that already had some are only a
- * warning.
+ * warning. `accepted` says that the store would take the items, at least with "Publish anyway".
  * @param {Item[]} items
  * @param {AbortSignal} signal
  */
 export async function checkItems(items, signal) {
-  const result = await check(items, signal);
+  const result = await check(items, signal, goBack(items));
+  if (result.findings?.some(isHarm)) result.accepted = (await check(items, signal, true)).accepted;
   for (const finding of result.findings?.filter(isSyntaxError) ?? []) {
     const item = items.find(({ key }) => key === finding.key);
     if (!item || !await keepsRelaxedJSON(item, signal)) continue;
@@ -72,8 +54,8 @@ async function keepsRelaxedJSON(item, signal) {
   if (syntaxOf(key) !== 'json' || !base?.text || !value?.text || isStrictJSON(base.text)) return false;
   // Without a JSON media type, the node reads a file by its name, which allows comments.
   const results = await Promise.all([base, value]
-    .map(({ text }) => check([{ ...item, value: { type: 'text/plain', text } }], signal)));
-  return !results.some(({ findings }) => findings?.some(isSyntaxError));
+    .map(({ text }) => check([{ ...item, value: { type: 'text/plain', text } }], signal, false)));
+  return !results.some(({ findings }) => findings?.some((finding) => isSyntaxError(finding) || isHarm(finding)));
 }
 
 /** @param {string} text */
@@ -111,20 +93,23 @@ function saveAdvice(item) {
  * Sends the transaction to the node's check. `accepted` says that the store would take it.
  * @param {Item[]} items
  * @param {AbortSignal} signal
+ * @param {boolean} force
  * @returns {Promise<{accepted: boolean, findings?: Finding[], more?: boolean}>}
  */
-function check(items, signal) {
-  return post('check', transaction(items), '', signal).then(({ body, headers }) => {
+async function check(items, signal, force) {
+  const options = jsonPost(transaction(items), { headers: forceHeader(force), signal });
+  return request('check', options).then(({ body, headers }) => {
     const warning = headers.get('Conclave-Undo-Warning');
     if (!warning) return body;
     const message = `${warning[0].toUpperCase()}${warning.slice(1)}. ${saveAdvice(items[0])}`;
     return { ...body, findings: [...body.findings, { kind: 'warning', severity: 'warning', message }] };
   }, async (error) => {
-    const { warnings } = await createSingleKey(items, error, { dryRun: true, signal });
-    return {
-      accepted: true,
-      findings: warnings.map((message) => ({ kind: 'warning', severity: 'warning', key: items[0].key, message }))
-    };
+    const { key } = items[0];
+    const reply = await createSingleKey(items, error, { dryRun: true, force, signal }).catch((refusal) =>
+      (refusal.code === 'harmful_change' ? Problem.from(refusal) : Promise.reject(refusal)));
+    return reply instanceof Problem
+      ? { accepted: false, findings: reply.harms.map(({ message }) => ({ kind: 'harm', severity: 'error', key, message })) }
+      : { accepted: true, findings: reply.warnings.map((message) => ({ kind: 'warning', severity: 'warning', key, message })) };
   });
 }
 
@@ -132,11 +117,14 @@ function check(items, signal) {
  * Writes the items, and returns the new revision.
  * @param {Item[]} items
  * @param {string} message
+ * @param {boolean} despiteHarm
  * @returns {Promise<number>}
  */
-export async function publishItems(items, message) {
-  return (await postWithMessage('txn', transaction(items), message)
-    .catch((error) => createSingleKey(items, error, { message: sanitizeMessage(message) }))).revision;
+export async function publishItems(items, message, despiteHarm) {
+  const force = despiteHarm || goBack(items);
+  const headers = { ...messageHeader(message), ...forceHeader(force) };
+  return (await post('txn', transaction(items), { headers })
+    .catch((error) => createSingleKey(items, error, { message, force }))).revision;
 }
 
 /**
@@ -146,8 +134,9 @@ export async function publishItems(items, message) {
  * @param {unknown} error why the transaction failed
  * @param {Parameters<typeof writeKey>[4]} options
  */
-function createSingleKey([{ namespace, key, base, value }, ...others], error, options) {
-  if (Problem.from(error).status !== 403 || others.length > 0 || base || !value) throw error;
+async function createSingleKey([item, ...others], error, options) {
+  const value = storedValue(item);
+  if (Problem.from(error).status !== 403 || others.length > 0 || item.base || !value) throw error;
   // Revision 0 makes the write fail if the key exists.
-  return writeKey(namespace, key, value, 0, options);
+  return writeKey(item.namespace, item.key, value, 0, options);
 }

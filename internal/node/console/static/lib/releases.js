@@ -1,5 +1,6 @@
 // Reads and writes releases.
-import { Problem, get, request } from './http.js';
+import { get, request } from './http.js';
+import { Problem } from './problem.js';
 import { may, scopes } from './rights.js';
 import { folderOf, isPrefix } from './route.js';
 /** @import {Options} from './http.js' */

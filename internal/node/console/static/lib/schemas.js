@@ -1,5 +1,6 @@
 // Reads and writes JSON Schemas. Every write is conditional on the revision that the user saw.
-import { Problem, get, request } from './http.js';
+import { forceHeader, get, request } from './http.js';
+import { Problem } from './problem.js';
 import { encodePath } from './route.js';
 
 /** @typedef {{prefix: string, revision: number, time: string, bytes: number}} Listed */
@@ -34,11 +35,12 @@ export async function readSchema(namespace, prefix) {
  * Writes a schema if it is still at `revision`, where 0 means absent. Returns the node's warnings.
  * @param {string} namespace
  * @param {Schema} schema
- * @param {{dryRun?: boolean, signal?: AbortSignal}} [options]
+ * @param {{dryRun?: boolean, force?: string, signal?: AbortSignal}} [options]
  */
-export async function writeSchema(namespace, { prefix, revision, text }, { dryRun, signal } = {}) {
+export async function writeSchema(namespace, { prefix, revision, text }, { dryRun, force, signal } = {}) {
   const headers = {
-    'Content-Type': 'application/json', ...(revision ? { 'If-Match': `"${revision}"` } : { 'If-None-Match': '*' })
+    'Content-Type': 'application/json', ...forceHeader(force),
+    ...(revision ? { 'If-Match': `"${revision}"` } : { 'If-None-Match': '*' })
   };
   const { warnings } = await request(schemaPath(namespace, prefix),
     { method: 'PUT', headers, query: dryRun ? { 'dry-run': 1 } : {}, body: text, signal });

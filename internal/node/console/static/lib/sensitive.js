@@ -8,7 +8,9 @@ const prefixes = new Set();
 export function learnSensitive(header) {
   const sizeBefore = prefixes.size;
   for (const item of header?.split(',') ?? []) prefixes.add(item.trim() === '*' ? '' : decodeURIComponent(item.trim()));
-  if (prefixes.size > sizeBefore) emit('sensitive');
+  if (prefixes.size === sizeBefore) return;
+  emit('sensitive');
+  emit('change');
 }
 
 /**

@@ -1,7 +1,8 @@
 // A heartbeat that tracks the caller's permissions, the connection and the store's revision.
 import { credential, token } from './credential.js';
 import { emit, sleep } from './events.js';
-import { Problem, request } from './http.js';
+import { request } from './http.js';
+import { Problem } from './problem.js';
 /** @import {Caller} from './rights.js' */
 
 const HEARTBEAT_MS = 2000;
@@ -26,6 +27,9 @@ export const session = {
   hasLeader: true,
   revision: 0,
 };
+
+/** Reports whether the node has refused the tab's token, so that pages must hide their values. */
+export const tokenHasEnded = () => Boolean(token) && session.problem?.status === 401 && !session.problem.retryable;
 
 let pending = new AbortController();
 

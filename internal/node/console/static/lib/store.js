@@ -1,5 +1,6 @@
 // Reads and writes keys. Revisions stay below 2^53, so numbers hold them exactly.
-import { Problem, get, messageHeader, post, request } from './http.js';
+import { forceHeader, get, messageHeader, post, request } from './http.js';
+import { Problem } from './problem.js';
 import { encodePath, isPrefix } from './route.js';
 import { bytesOf } from './value.js';
 /** @import {Value} from './value.js' */
@@ -37,7 +38,7 @@ function keyPath(namespace, key) {
  * @returns {Promise<Entry | null>}
  */
 export async function readKey(namespace, key, at, reveal = true) {
-  return (await post('batch', { items: [{ namespace, key }] }, at, reveal)).results[0].entry;
+  return (await post('batch', { items: [{ namespace, key }] }, { query: at, reveal })).results[0].entry;
 }
 
 /** Like readKey, but doesn't fetch a sensitive value. @param {string} namespace @param {string} key */
@@ -61,18 +62,18 @@ export async function revealEntry(namespace, key, entry) {
 }
 
 /**
- * Reads keys in batches, including sensitive values. An absent key gives null.
+ * Reads keys in batches. An absent key gives null. Without `reveal`, sensitive values stay hidden.
  * @param {string} namespace
  * @param {string[]} keys
  * @returns {Promise<(Entry | null)[]>}
  */
-export async function readKeys(namespace, keys) {
+export async function readKeys(namespace, keys, reveal = true) {
   const entries = [];
   for (let batchSize = BATCH_ITEMS; entries.length < keys.length;) {
     /** @type {{namespace: string, key: string}[]} */
     const items = keys.slice(entries.length, entries.length + batchSize).map((key) => ({ namespace, key }));
     try {
-      for (const { entry } of (await post('batch', { items }, {}, true)).results) entries.push(entry);
+      for (const { entry } of (await post('batch', { items }, { reveal })).results) entries.push(entry);
     } catch (error) {
       if (Problem.from(error).status !== 413 || items.length === 1) throw error;
       batchSize = items.length >> 1; // The values don't fit one reply.
@@ -87,11 +88,11 @@ export async function readKeys(namespace, keys) {
  * @param {string} key
  * @param {Value} value
  * @param {number} revision
- * @param {{dryRun?: boolean, message?: string, signal?: AbortSignal}} [options]
+ * @param {{dryRun?: boolean, message?: string, force?: boolean, signal?: AbortSignal}} [options]
  */
-export function writeKey(namespace, key, value, revision, { dryRun, message, signal } = {}) {
+export function writeKey(namespace, key, value, revision, { dryRun, message, force, signal } = {}) {
   const headers = {
-    'Content-Type': value.type, ...messageHeader(message),
+    'Content-Type': value.type, ...messageHeader(message), ...forceHeader(force),
     ...(revision ? { 'If-Match': `"${revision}"` } : { 'If-None-Match': '*' })
   };
   const query = dryRun ? { 'dry-run': 1 } : {};

@@ -34,9 +34,15 @@ export const sameEntry = (a, b) => a?.revision === b?.revision && sameValue(a, b
  * @param {Value} value
  */
 export function isText({ text, type }) {
-  return text !== undefined && !text.includes('\0')
-    && /^(utf-?8|us-ascii|iso-8859-1)$/i.test(charsetOf(type) ?? 'utf-8');
+  if (text === undefined || text.includes('\0')) return false;
+  return declaresLatin1(type) ? !/\P{ASCII}/u.test(text) : /^(utf-?8|us-ascii)$/i.test(charsetOf(type) ?? 'utf-8');
 }
+
+/** @param {string} type */
+export const declaresLatin1 = (type) => /^iso-8859-1$/i.test(charsetOf(type) ?? '');
+
+/** Returns only the type and contents of a value or an entry. @param {Value} value @returns {Value} */
+export const contentsOf = ({ type, text, base64 }) => ({ type, text, base64 });
 
 /** @param {string} type */
 const charsetOf = (type) => /;\s*charset="?([^";\s]+)/i.exec(type)?.[1];

@@ -175,7 +175,7 @@ function drawMember(member, at, timeLeft, moment) {
 
 /** @param {Client} client @param {Point} at */
 function drawClient(client, at) {
-  return svg('g', { class: 'tour-client', transform: translate(at) },
+  return svg('g', { 'class': 'tour-client', 'data-state': client.state, 'transform': translate(at) },
     svg('rect', { x: -40, y: -16, width: 80, height: 32, rx: 16 }),
     svg('text', { class: 'tour-client-name', y: 5 }, client.name),
     svg('text', { class: 'tour-detail', y: 34 }, `${client.command}: ${client.state}`));

@@ -17,29 +17,22 @@ import { playground } from './playground.js';
 const INVITATION =
   'Choose a member and try to lose a committed write. These five members are simulated, so your own cluster is safe.';
 
-const styled = new Promise((resolve) => {
-  document.head.append(h('link', { rel: 'stylesheet', href: 'tour/tour.css', onload: resolve, onerror: resolve }));
-});
-
 /**
- * Mounts the tour, and opens the chapter or scene that the URL names.
- * @param {HTMLElement} element
- * @returns {() => void} unmounts it
+ * Returns the tour, at the chapter or scene that the URL names.
+ * @param {{signal: AbortSignal}} context
  */
-export function mount(element) {
-  const mounted = new AbortController();
+export function tourView({ signal }) {
+  const element = h('div');
   async function start() {
     try {
-      const [contents, story] = await Promise.all([getContents(), getStory(), styled]);
-      if (!mounted.signal.aborted) {
-        await new Tour(element, contents, story, mounted.signal).open(location.hash.split('/')[2]);
-      }
+      const [contents, story] = await Promise.all([getContents(), getStory()]);
+      if (!signal.aborted) await new Tour(element, contents, story, signal).open(location.hash.split('/')[2]);
     } catch (error) {
-      if (!mounted.signal.aborted) fill(element, failure(error, start));
+      if (!signal.aborted) fill(element, failure(error, start));
     }
   }
   start();
-  return () => mounted.abort();
+  return element;
 }
 
 /** @param {unknown} error @param {() => void} retry */

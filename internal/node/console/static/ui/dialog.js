@@ -1,6 +1,6 @@
 import { thisCluster } from '../lib/cluster.js';
 import { fill, h } from '../lib/dom.js';
-import { Problem } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
 import { bidiText, button, problemNotice } from './parts.js';
 /** @import {Child} from '../lib/dom.js' */
 
@@ -8,10 +8,11 @@ import { bidiText, button, problemNotice } from './parts.js';
 export const clusterLine = () => h('p', { class: 'muted small cluster-name' }, 'Cluster: ', bidiText(thisCluster()));
 
 /**
- * Opens a modal form. It closes when the action succeeds, and shows the error otherwise.
+ * Opens a modal form. It closes when the action succeeds, and shows the error otherwise. If the node refuses the
+ * action as harmful, a second button repeats it with `force`, the refusal's digest.
  * @param {string} title
  * @param {Child} content
- * @param {{label: string, danger?: boolean, run: () => unknown}} [action]
+ * @param {{label: string, danger?: boolean, run: (force?: string) => unknown}} [action]
  */
 export function openDialog(title, content, action) {
   const failure = h('div', { role: 'alert' });
@@ -19,12 +20,17 @@ export function openDialog(title, content, action) {
   const close = () => dialog.close();
 
   /** @param {SubmitEvent} event */
-  async function onsubmit(event) {
+  function onsubmit(event) {
     event.preventDefault();
+    run();
+  }
+
+  /** @param {string} [force] */
+  async function run(force) {
     if (confirm.ariaDisabled) return;
     confirm.ariaDisabled = 'true';
     try {
-      await action?.run();
+      await action?.run(force);
       close();
     } catch (error) {
       const problem = Problem.from(error);
@@ -33,7 +39,9 @@ export function openDialog(title, content, action) {
         problem.message = 'Another write came first, so this request changed nothing. Cancel and review the current state.';
       }
       fill(failure, problemNotice(problem,
-        problem.outcome === 'unknown' && h('p', {}, 'The request may have been applied. It is safe to repeat.')));
+        problem.outcome === 'unknown' && h('p', {}, 'The request may have been applied. It is safe to repeat.'),
+        problem.digest && button(`${action?.label} anyway`, () => run(problem.digest), 'danger')));
+      failure.scrollIntoView({ block: 'nearest' });
     }
     confirm.ariaDisabled = null;
   }

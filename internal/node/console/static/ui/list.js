@@ -49,7 +49,7 @@ class List {
 
   /** Runs a task after all earlier tasks, so that loads never overlap. @param {() => Promise<void>} task */
   enqueue(task) {
-    this.queue = this.queue.then(() => runWithStatus(this.status, task));
+    this.queue = this.queue.then(() => runWithStatus(this.status, task, () => this.clear()));
     return this.queue;
   }
 
@@ -76,14 +76,11 @@ class List {
   // Reloads the list from its start, and reuses the elements of unchanged rows.
   async refresh() {
     const items = await this.read(undefined, this.wanted);
+    // Replacing a row would end the typing in it. Its editor asks for a refresh when it closes.
+    if (this.list.querySelector('.inline-editor')) return;
     const ids = new Set(items.map(this.source.id));
     const focused = this.list.querySelector('a:focus')?.getAttribute('href');
-    for (const [id, { element, lifetime }] of this.rows) {
-      if (ids.has(id)) continue;
-      lifetime.abort();
-      element.remove();
-      this.rows.delete(id);
-    }
+    this.removeRowsExcept(ids);
     // Moving an element drops its focus, so insert only the rows that aren't already in place.
     let position = this.list.firstChild;
     for (const item of items) {
@@ -97,6 +94,22 @@ class List {
     }
     this.loaded = true;
     this.showEnd();
+  }
+
+  /** @param {Set<string | number>} ids */
+  removeRowsExcept(ids) {
+    for (const [id, { element, lifetime }] of this.rows) {
+      if (ids.has(id)) continue;
+      lifetime.abort();
+      element.remove();
+      this.rows.delete(id);
+    }
+  }
+
+  clear() {
+    this.removeRowsExcept(new Set());
+    this.more.hidden = true;
+    fill(this.end);
   }
 
   /** Returns an item's row, and creates it if needed. @param {T} item @param {boolean} isNew highlights a new row */

@@ -1,7 +1,8 @@
-// Page regions that load their data and stay current. After a failure, they keep their last content.
+// Page regions that load their data and stay current. After a failure, they keep their last content, unless the
+// caller may no longer read it.
 import { fill, h, refill } from '../lib/dom.js';
 import { emit, keepFresh } from '../lib/events.js';
-import { Problem } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
 import { button, loading, problemNotice } from './parts.js';
 import { signInPrompt } from './signin.js';
 /** @import {Child} from '../lib/dom.js' */
@@ -10,16 +11,18 @@ import { signInPrompt } from './signin.js';
  * Runs task, and shows its failure in status. Returns false if a retry may help.
  * @param {HTMLElement} status
  * @param {() => Promise<unknown>} task
+ * @param {() => void} [clear] removes what earlier runs have drawn, once the caller may no longer read it
  */
-export async function runWithStatus(status, task) {
+export async function runWithStatus(status, task, clear) {
   try {
     await task();
     fill(status);
     return true;
   } catch (error) {
     const problem = Problem.from(error);
+    if (problem.isDenial) clear?.();
     const advice = problem.retryable ? h('p', {}, 'Retrying…') : button('Retry', () => emit('change'));
-    refill(status, problem.status === 401 ? signInPrompt() : problemNotice(problem, advice));
+    refill(status, problem.status === 401 ? signInPrompt(problem) : problemNotice(problem, advice));
     return !problem.retryable;
   }
 }
@@ -42,6 +45,9 @@ export function liveView(signal, load, render, schedule) {
     const current = JSON.stringify(data);
     if (current !== drawnState && !signal.aborted) refill(content, render(data));
     drawnState = current;
+  }, () => {
+    drawnState = '';
+    fill(content);
   }));
   schedule?.(signal, refresh);
   return h('div', { class: 'stack' }, status, content);

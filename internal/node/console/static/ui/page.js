@@ -1,6 +1,9 @@
 // Draws a page whose module and style sheets load on demand.
 import { fill } from '../lib/dom.js';
+import { sleep } from '../lib/events.js';
+import { session } from '../lib/session.js';
 import { useStyle } from '../lib/style.js';
+import { edits } from '../lib/tray.js';
 import { button, loading, notice } from './parts.js';
 /** @import {Child} from '../lib/dom.js' */
 
@@ -9,6 +12,10 @@ import { button, loading, notice } from './parts.js';
  * @type {Map<object, (context: any) => Child>}
  */
 const loaded = new Map();
+
+const RETRY_MS = 500;
+
+const isOffline = () => session.problem?.status === 0;
 
 /**
  * Appends a page to parent.
@@ -23,12 +30,22 @@ export async function showPage(parent, page, context) {
     parent.append(...fill(document.createElement('div'), content).childNodes);
   if (!loaded.has(page)) {
     const placeholder = parent.appendChild(loading());
+    // A browser doesn't fetch a failed module again until the page reloads, so don't try during an outage.
+    while (isOffline() && !context.signal.aborted) await sleep(RETRY_MS);
+    if (context.signal.aborted) return;
     await Promise.all([page.load(), ...(page.css ?? []).map(useStyle)])
       .then(([view]) => loaded.set(page, view), () => {});
     placeholder.remove();
     if (context.signal.aborted) return;
   }
   const view = loaded.get(page);
-  // A browser doesn't fetch a failed module again until the page reloads.
   show(view ? view(context) : notice('warn', "This page didn't load", button('Reload', () => location.reload())));
+  if (!view) reloadAfterOutage(context.signal);
+}
+
+/** Reloads the tab once the node is back from an outage, unless it has unpublished work. @param {AbortSignal} signal */
+async function reloadAfterOutage(signal) {
+  while (!isOffline() && !signal.aborted) await sleep(RETRY_MS);
+  while (isOffline() && !signal.aborted) await sleep(RETRY_MS);
+  if (!signal.aborted && edits.size === 0) location.reload();
 }

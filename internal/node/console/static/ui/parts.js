@@ -4,7 +4,7 @@ import { ago, dateTime, shortName, size } from '../lib/format.js';
 import { NEARLY_FULL } from '../lib/health.js';
 import { icon } from './icons.js';
 /** @import {Child} from '../lib/dom.js' */
-/** @import {Problem} from '../lib/http.js' */
+/** @import {Problem} from '../lib/problem.js' */
 /** @import {IconName} from './icons.js' */
 
 const TOAST_MS = 5000;
@@ -101,14 +101,20 @@ export function meter(label, bytes, limit) {
 }
 
 /**
- * Returns a notice for a failed request. It lists the schema violations if there are any, and else the message.
+ * Returns a notice for a failed request. It lists the harms or schema violations if there are any, and else the message.
  * @param {Problem} problem
  * @param {...Child} advice
  */
-export function problemNotice({ retryable, title, message, violations }, ...advice) {
-  const list = violations.map(({ pointer, message }) =>
-    h('li', {}, pointer ? h('code', {}, pointer) : 'The value', message.startsWith('line ') ? ', ' : ' ', message));
-  return notice(retryable ? 'warn' : 'danger', title, list.length ? h('ul', {}, list) : h('p', {}, message), ...advice);
+export function problemNotice({ retryable, title, message, violations, harms }, ...advice) {
+  const list = [
+    ...harms.map((harm) => h('li', {}, bidiText(harm.message))),
+    ...violations.map(({ pointer, message }) =>
+      h('li', {}, pointer ? h('code', {}, pointer) : 'The value', message.startsWith('line ') ? ', ' : ' ', message)),
+  ];
+  // Only the message names the key that violates its schema.
+  const showsMessage = harms.length === 0 && violations.length <= 1;
+  return notice(retryable ? 'warn' : 'danger', title, harms.length === 0 && h('p', {}, message),
+    !showsMessage && h('ul', {}, list), ...advice);
 }
 
 /** @param {string} text */

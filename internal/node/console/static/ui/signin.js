@@ -65,8 +65,11 @@ function providerOffer(provider) {
       () => startLogin(provider).catch((error) => unavailable(error.message)), 'primary'));
 }
 
-export function signInPrompt() {
+/** Asks the user to sign in. It explains a `refusal` that a sensitive prefix has caused. @param {Error} [refusal] */
+export function signInPrompt(refusal) {
+  const [cause] = /prefix "[^"]*" is sensitive/.exec(refusal?.message ?? '') ?? [];
   return emptyState('lock', 'Sign in to continue',
-    ['This page needs to know who you are. Sign in, or run ', h('code', {}, 'conclave console'), '.'],
+    [cause ? `The ${cause}, so this page needs to know who you are.` : 'This page needs to know who you are.',
+      ' Sign in, or run ', h('code', {}, 'conclave console'), '.'],
     button('Sign in', signIn, 'primary'));
 }

@@ -1,7 +1,7 @@
 // The dialogs that change an access document.
-import { DAY_MS, RIGHTS, conflictError, newSecret, replaceRule, sameJSON } from '../lib/access.js';
+import { DAY_MS, RIGHTS, conflictError, newSecret, replaceRule, sameJSON, unmatchedIn } from '../lib/access.js';
 import { h } from '../lib/dom.js';
-import { Problem } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
 import { copyText } from '../ui/copy.js';
 import { openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
@@ -73,20 +73,25 @@ const incompleteFormError = (detail) => new Problem({ status: 400, title: 'The f
  * @param {string} effective
  */
 export function modeForm(namespace, rules, effective) {
-  const modes = Object.entries(MODES).map(([mode, text]) =>
-    choice('radio', mode, mode === (rules.mode ?? effective), text));
+  // A namespace without a mode follows the cluster's default, also when that changes.
+  const current = rules.mode ?? (namespace ? 'default' : effective);
+  const offered = namespace ? { default: "The cluster's default mode applies.", ...MODES } : MODES;
+  const modes = Object.entries(offered).map(([mode, text]) => choice('radio', mode, mode === current, text));
   const audit = choice('checkbox', 'Audit reads', Boolean(rules.auditReads), 'Log allowed reads too.');
   openForm(namespace, namespace ? 'Change the mode' : 'Change the default mode',
     [fieldset('Mode', modes), audit.element], () => {
       const [mode] = chosen(modes);
-      const changesMode = mode !== (rules.mode ?? effective);
       const where = namespace || 'every namespace without a mode of its own';
+      const effects = {
+        default: `${namespace} follows the cluster's default mode, also if that is lowered.`,
+        enforced: `In ${where}, callers without a rule are refused at once.`,
+      };
       return {
         apply(next) {
-          if (changesMode) next.mode = mode;
+          if (mode !== current) next.mode = mode;
           if (audit.input.checked !== Boolean(rules.auditReads)) next.auditReads = audit.input.checked || undefined;
         },
-        effect: changesMode && (mode === 'enforced' ? `In ${where}, callers without a rule are refused at once.`
+        effect: mode !== current && (mode === 'default' || mode === 'enforced' ? effects[mode]
           : `In ${where}, anyone can read and write the keys that aren't sensitive, unless the minimum mode is stricter.`),
       };
     });
@@ -111,14 +116,15 @@ export function ruleForm(namespace, path, old) {
   all.input.addEventListener('change', showKeys);
   showKeys();
   openForm(namespace, old ? 'Edit the rule' : 'Add a rule',
-    [field('Who, one on each line', who.input), fieldset('May', rights), all.element, keysField], () => {
+    [field('Who, one on each line', who.input), fieldset('May', rights), all.element, keysField], async () => {
       const rule = { who: who.read(), may: chosen(rights), keys: all.input.checked ? [''] : keys.read() };
       if (!rule.who.length || !rule.may.length || !rule.keys.length) {
         throw incompleteFormError('A rule needs a subject, a right, and a key or "All keys".');
       }
       return {
         apply: (next) => replaceRule(next, old, rule),
-        effect: rule.who.includes('anonymous') && 'A rule for anonymous applies to every caller.'
+        effect: rule.who.includes('anonymous') && 'A rule for anonymous applies to every caller.',
+        unmatched: await unmatchedIn(namespace, rule),
       };
     });
 }
@@ -133,9 +139,10 @@ export function sensitiveForm(namespace, path, mode) {
   const prefix = h('input', { class: 'mono', value: path, placeholder: 'secrets/', spellcheck: 'false' });
   const hint = h('p', { class: 'muted' },
     'Every key that starts with this text becomes sensitive. An empty prefix covers the whole namespace.');
-  openForm(namespace, 'Add a sensitive prefix', [field('Prefix', prefix), hint], () => {
+  openForm(namespace, 'Add a sensitive prefix', [field('Prefix', prefix), hint], async () => {
     const added = prefix.value.trim();
     return {
+      unmatched: await unmatchedIn(namespace, { sensitive: added }),
       apply: ({ sensitive }) => sensitive.includes(added) || sensitive.push(added),
       effect: mode !== 'enforced'
         && `Requests that overlap the prefix now need a rule, although the mode is ${mode}. So do listings and renders of the whole namespace.`,

@@ -3,7 +3,7 @@
 import { formatRules, keepsAccess, readRules, sameJSON, writeRules } from '../lib/access.js';
 import { fill, h } from '../lib/dom.js';
 import { emit } from '../lib/events.js';
-import { Problem } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
 import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
 import { button, notice, toast } from '../ui/parts.js';
@@ -12,8 +12,10 @@ import { button, notice, toast } from '../ui/parts.js';
 
 /**
  * A change. `apply` modifies a copy of the newest document, and must be idempotent.
- * `effect` describes the consequence for callers. `saved` runs after the write.
- * @typedef {{apply: (rules: Rules, now: number) => void, effect?: string | false, saved?: () => void}} Edit
+ * `effect` describes the consequence for callers. `unmatched` describes the names that match nothing. `saved` runs
+ * after the write.
+ * @typedef {{apply: (rules: Rules, now: number) => void, effect?: string | false, unmatched?: string[],
+ *   saved?: () => void}} Edit
  */
 
 /**
@@ -81,6 +83,7 @@ function review(namespace, title, edit, initialPlan, back) {
     fill(content,
       changeCard({ namespace: '', key: 'access', before, after }, `Access to ${namespace || 'the cluster'}`,
         { labels: ['Now', 'After saving'] }),
+      edit.unmatched?.map((text) => notice('danger', 'This matches nothing', h('p', {}, text))),
       edit.effect && notice('warn', edit.effect),
       plan.locksOut && notice('danger', 'This change locks you out.',
         h('p', {}, 'You lose the right to change these rules. Only another admin can give it back.'),

@@ -3,6 +3,7 @@ import {
   idOfToken, managesAccess, readRules, readStoreRules, readersOf, replaceRule, tokenState
 } from '../lib/access.js';
 import { h } from '../lib/dom.js';
+import { pollWhileVisible } from '../lib/events.js';
 import { watchChanges } from '../lib/follow.js';
 import { get, post } from '../lib/http.js';
 import { isPrefix } from '../lib/route.js';
@@ -80,7 +81,9 @@ export function storeAccessView({ caller, signal }) {
   }
   return [heading, liveView(signal, load, ({ rules, mode, states }) =>
     h('div', { class: 'access stack' },
-      modeCard('', rules, mode), rulesCard('', '', rules), groupsCard(rules), tokensCard(rules, states)))];
+      modeCard('', rules, mode), rulesCard('', '', rules), groupsCard(rules), tokensCard(rules, states)),
+  // A token expires without a change in the store.
+  pollWhileVisible)];
 }
 
 /** @param {Child} title @param {Child} action @param {...Child} content */

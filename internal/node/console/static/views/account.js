@@ -1,21 +1,13 @@
 // Shows the caller's identity and permissions, and the banner for a rejected token.
 import { setToken, signOut, token } from '../lib/credential.js';
 import { h } from '../lib/dom.js';
-import { drafts, setDraft } from '../lib/drafts.js';
-import { on } from '../lib/events.js';
 import { count } from '../lib/format.js';
 import { session } from '../lib/session.js';
-import { clearTray, trayItems } from '../lib/tray.js';
+import { edits } from '../lib/tray.js';
 import { openDialog } from '../ui/dialog.js';
 import { avatar, badge, bidiText, button, detailList, notice, timestamp } from '../ui/parts.js';
 import { signIn } from '../ui/signin.js';
 /** @import {Caller} from '../lib/rights.js' */
-
-// Signing out discards the editor's drafts and the unpublished changes. setDraft without a draft deletes one.
-on('signout', () => {
-  for (const address of drafts.keys()) setDraft(address);
-  clearTray();
-});
 
 /** Returns the top bar's button: the caller's name, or "Sign in". */
 export function accountButton() {
@@ -37,7 +29,7 @@ export function rejectedTokenNotice() {
 // Opens the dialog with the caller's identity, rights and the Sign out button.
 function showIdentity() {
   const { who, groups, expires, warning } = session.caller ?? {};
-  const unsaved = drafts.size + trayItems().length;
+  const unsaved = edits.size;
   const dialog = openDialog('Signed in', [
     detailList([
       ['Identity', bidiText(who)], ['Groups', groups?.join(', ')], ['Expires', expires && timestamp(expires)]
@@ -60,7 +52,9 @@ function permissionsSection({ mode, grants }) {
     h('h3', {}, session.namespace ? `Your rights in ${session.namespace}` : 'Your rights on the whole store'),
     grants.map(({ may, keys }) => h('p', { class: 'row' }, may.map((right) => badge(right, 'accent')), 'on',
       keys.map((key) => (key ? h('code', {}, bidiText(key)) : h('span', {}, 'all keys'))))),
-    grants.length === 0 && h('p', { class: 'muted' }, 'No rule names you.'),
+    grants.length === 0 && h('p', { class: 'muted' }, session.namespace
+      ? 'No rule of this namespace names you.'
+      : 'No rule for the whole store names you. Open a namespace to see your rights in it.'),
     mode !== 'enforced' && h('p', { class: 'muted' },
       `The mode is ${mode}, so anyone may read and write keys that aren't sensitive.`));
 }

@@ -78,7 +78,8 @@ export function activityFeed({ query, caller, signal }) {
     h('div', { class: 'card table' }, pagedList(signal, {
       style: 'rows feed',
       load,
-      id: ({ revision, time }) => `${revision} ${time}`,
+      // A row is drawn again if its values become hidden.
+      id: ({ revision, time, changes }) => JSON.stringify([revision, time, changes]),
       row: (item) => row(item, item.caller),
       empty: filtered
         ? emptyState('search', 'No changes match', 'An author needs its full name, such as token:ci.',

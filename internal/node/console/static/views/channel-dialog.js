@@ -2,7 +2,8 @@
 import { DURATION_PATTERN, formatDuration, ifUnchanged, parseDuration, runningRollout } from '../lib/channels.js';
 import { fill, h } from '../lib/dom.js';
 import { emit } from '../lib/events.js';
-import { Problem, request } from '../lib/http.js';
+import { request } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
 import { asFolder, findEnvironments, nameOf, ownLayer } from '../lib/layers.js';
 import { RELEASE_PATTERN } from '../lib/releases.js';
 import { commonFolder, link } from '../lib/route.js';
@@ -26,10 +27,14 @@ class KeyFields {
     title: 'Letters, digits, ".", "_" and "-"', oninput: () => this.suggestLayers(),
   });
   layers = h('input', { class: 'mono', placeholder: 'no layers', oninput: () => this.layersChanged() });
-  prefix = h('input', { class: 'mono', placeholder: 'the whole namespace' });
+  prefix = h('input', { class: 'mono', placeholder: 'the whole namespace', oninput: () => this.showEffect() });
   prefixField = field('Prefix', this.prefix);
   help = h('p', { class: 'muted small' });
   choices = h('div', { 'class': 'row', 'role': 'group', 'aria-label': 'Environments', 'hidden': true });
+  // A channel over several environments would roll them out together, so the user must mean that.
+  wholePrefix = h('input', { type: 'checkbox' });
+  wholePrefixField = h('label', { class: 'row', hidden: true }, this.wholePrefix,
+    'Serve all environments of this prefix through one channel');
   /** @type {Stack[]} */
   environments = [];
   // The layers follow the name until the user chooses them.
@@ -49,11 +54,11 @@ class KeyFields {
       h('p', { class: 'muted' }, lead),
       !old && field('Name', this.name),
       h('div', { class: 'stack tight' }, field('Layers', this.layers), this.choices, this.help),
-      this.prefixField,
+      this.prefixField, this.wholePrefixField,
     ];
     this.showEffect();
     // Without suggestions, the user can still type the layers.
-    this.offerEnvironments(viewScope).catch(() => {});
+    this.offered = this.offerEnvironments(viewScope).catch(() => {});
   }
 
   /** @param {ViewScope} viewScope */
@@ -64,6 +69,7 @@ class KeyFields {
       button(bidiText(ownLayer(stack)), () => this.choose(stack))));
     this.choices.hidden = this.environments.length === 0;
     this.suggestLayers();
+    this.showEffect();
   }
 
   /** @param {Stack} stack */
@@ -77,7 +83,9 @@ class KeyFields {
   suggestLayers() {
     const userChosePrefix = this.prefix.value !== this.folder;
     if (this.userChoseLayers || userChosePrefix) return;
-    const named = this.environments.filter((stack) => environmentName(stack) === this.name.value);
+    // Both prod and cart-prod name cart/prod/.
+    const named = this.environments.filter((stack) =>
+      [environmentName(stack), ownLayer(stack).slice(0, -1).replaceAll('/', '-')].includes(this.name.value));
     this.layers.value = named.length === 1 ? named[0].join(', ') : '';
     this.showEffect();
   }
@@ -90,6 +98,9 @@ class KeyFields {
   showEffect() {
     const hasLayers = Boolean(this.keys.layers?.length);
     this.prefixField.hidden = hasLayers;
+    const covered = this.environments.filter((stack) => ownLayer(stack).startsWith(this.prefix.value));
+    this.wholePrefix.required = !hasLayers && !this.old && covered.length > 1;
+    this.wholePrefixField.hidden = !this.wholePrefix.required;
     fill(this.help, hasLayers
       ? 'A reader that names this channel gets the merge of these folders, in which a later one wins.'
       : "Name an environment's folders, such as base/, prod/. Without layers, each reader must name a prefix.");
@@ -135,6 +146,10 @@ export function channelDialog(viewScope, folder, old) {
   ], {
     label: old ? 'Save policy' : 'Create channel',
     async run() {
+      await keyFields?.offered;
+      if (keyFields?.wholePrefix.validity.valueMissing) {
+        throw new Problem({ status: 400, title: 'Which environment is this?', detail: 'Choose its layers, or tick the box.' });
+      }
       const name = old?.name ?? keyFields?.name.value ?? '';
       const newPolicy = {
         ...policy,

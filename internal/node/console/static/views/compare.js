@@ -1,7 +1,8 @@
 // The difference of a key or prefix between any two revisions.
 import { fill, h } from '../lib/dom.js';
 import { parseTime } from '../lib/format.js';
-import { Problem, get } from '../lib/http.js';
+import { get } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
 import { may } from '../lib/rights.js';
 import { isPrefix, link } from '../lib/route.js';
 import { valueAt } from '../lib/store.js';

@@ -1,10 +1,9 @@
 // Shows the user's edit next to a conflicting write. None of the buttons writes to the store.
-import { merge } from '../lib/diff.js';
 import { h } from '../lib/dom.js';
-import { isText } from '../lib/value.js';
+import { mergedText } from '../lib/edit-store.js';
 import { changeCard } from '../ui/change.js';
 import { bidiText, button, notice } from '../ui/parts.js';
-/** @import {Draft} from '../lib/drafts.js' */
+/** @import {Draft} from '../lib/edit-store.js' */
 /** @import {Entry} from '../lib/store.js' */
 
 /**
@@ -18,7 +17,8 @@ export function conflictPanel(mine, theirs, resolve, discard) {
   // `base` is the stored entry that the edit started from. Making `theirs` the base resolves the conflict, because
   // the edit is then published on top of their write.
   const { key, base } = mine;
-  const mergedDraft = mergeDraft(mine, theirs);
+  const text = mergedText(base, mine, theirs);
+  const mergedDraft = text !== undefined && { ...mine, text, base: theirs };
   const source = theirs && h('span', { class: 'muted small' },
     ` · revision ${theirs.revision}`, theirs.by && [' by ', bidiText(theirs.by)]);
   return h('section', { 'class': 'stack', 'aria-label': 'Conflict' },
@@ -33,17 +33,4 @@ export function conflictPanel(mine, theirs, resolve, discard) {
     h('div', { class: 'pair' },
       changeCard({ key, before: base, after: theirs }, [h('strong', {}, 'Their change'), source]),
       changeCard({ key, before: base, after: mine }, h('strong', {}, 'Your change'))));
-}
-
-/**
- * Returns a draft with both changes, or undefined if they can't be merged.
- * @param {Draft} mine
- * @param {Entry | null} theirs
- * @returns {Draft | undefined}
- */
-function mergeDraft(mine, theirs) {
-  const { base } = mine;
-  if (!base || !theirs || !isText(theirs) || theirs.type !== base.type) return undefined;
-  const text = merge(base.text ?? '', mine.text, theirs.text ?? '');
-  return text === undefined ? undefined : { ...mine, text, base: theirs };
 }

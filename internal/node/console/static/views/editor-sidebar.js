@@ -83,8 +83,8 @@ export function sourceField({ namespace, query, signal }, parameter) {
   const load = async () => {
     // Read the source file on its own: staging/app.yaml is the file app.yaml of the single layer staging/.
     const layer = folderOf(key);
-    const fields = await fieldsOf(namespace, [layer], { keys: [key.slice(layer.length)] });
-    return fields.get(field)?.json ?? 'null';
+    const fields = await fieldsOf(namespace, [layer], { name: key.slice(layer.length) });
+    return typeof fields === 'string' ? fields : fields.get(field)?.value ?? 'null';
   };
   const draw = () => liveView(signal, load, (json) => command(json));
   return liveView(signal, () => peekKey(namespace, key),

@@ -3,7 +3,7 @@
 import { servedReleases } from '../lib/channels.js';
 import { h } from '../lib/dom.js';
 import { count, size } from '../lib/format.js';
-import { Problem } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
 import { ownLayer } from '../lib/layers.js';
 import { readDocument, readSources, relevantWarnings } from '../lib/render.js';
 import { base64Of, sameValue, valueFrom } from '../lib/value.js';

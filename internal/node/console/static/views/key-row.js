@@ -1,18 +1,18 @@
 // One row of a key list. A short value can be edited in place, which adds it to the tray.
 import { fill, h, refill } from '../lib/dom.js';
-import { on } from '../lib/events.js';
+import { emit, on } from '../lib/events.js';
 import { size } from '../lib/format.js';
-import { Problem } from '../lib/http.js';
 import { folderOf, link } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
 import { revealEntry } from '../lib/store.js';
-import { hasSensitiveValue, stage, staged } from '../lib/tray.js';
+import { edits } from '../lib/tray.js';
 import { bytesOf, endingOf, isText, toEditor, withoutEnding } from '../lib/value.js';
 import { icon } from '../ui/icons.js';
 import { revealOnClick } from '../ui/mask.js';
 import { ownerOf } from '../ui/owner.js';
-import { badge, byline, toast } from '../ui/parts.js';
+import { badge, byline } from '../ui/parts.js';
 import { highlight } from '../ui/syntax.js';
+import { stageOrAsk } from '../ui/tray.js';
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Value} from '../lib/value.js' */
 
@@ -43,13 +43,13 @@ export function keyRow(entry, rowOptions) {
     cell, lastChange);
 
   // The key's unpublished change in the tray, if any.
-  let pending = staged(namespace, key);
+  let pending = edits.item(namespace, key);
   function draw() {
-    pending = staged(namespace, key);
+    pending = edits.item(namespace, key);
     row.classList.toggle('pending', Boolean(pending));
     if (pending) fill(lastChange, badge(pending.value === null ? 'deletion pending' : 'change pending', 'accent'));
     else fill(lastChange, byline(by, time));
-    const isMasked = isSensitive(namespace, key) || (pending && hasSensitiveValue(pending));
+    const isMasked = entry.hidden || isSensitive(namespace, key) || (pending && edits.hasSensitiveValue(pending));
     refill(cell, isMasked ? revealOnClick(key, revealValue) : valueControl(entry));
   }
 
@@ -60,28 +60,32 @@ export function keyRow(entry, rowOptions) {
 
   /** Returns the value's preview, as a button if it can be edited in place. @param {Entry} stored */
   function valueControl(stored) {
-    const value = pending?.value ?? stored;
+    const start = edits.startingPoint(namespace, key);
+    const value = start?.value ?? stored;
     const previewElement = h('code', { class: 'preview' }, preview(value, search));
-    if (!writable || !isShortLine(value)) return previewElement;
-    const edit = () => inlineEditor(cell, value, `Value of ${key}`, signal, (text) => finishEdit(stored, value, text));
-    return h('button', { type: 'button', class: 'inline-value', onclick: edit },
-      h('span', { class: 'visually-hidden' }, `Edit ${key}: `), previewElement, icon('edit'));
-  }
-
-  /** @param {Entry} stored @param {Value} oldValue @param {string} [text] absent if the edit was cancelled */
-  function finishEdit(stored, oldValue, text) {
-    if (text !== undefined && text !== oldValue.text) {
-      // A further edit keeps the pending change's `base`, the entry that the user first saw, so that publishing still
-      // detects a write by someone else.
-      const base = pending ? pending.base : stored;
-      stage({ namespace, key, base, value: { type: oldValue.type, text }, kind: 'edit' });
+    const address = link('edit', namespace, key);
+    if (!writable || !isShortLine(value) || edits.drafts.has(address)) return previewElement;
+    // A further edit keeps the pending change's `base`, the entry that the user first saw, so that publishing still
+    // detects a write by someone else.
+    const edit = { key, base: start ? start.base : stored, over: start?.id };
+    const { author } = edits;
+    /** @type {OnFinish} */
+    async function finish(text, outcome) {
+      const { type } = value;
+      const isStaged = text === value.text
+        || (outcome === 'done' && await stageOrAsk([{ ...edit, namespace, value: { type, text }, kind: 'edit' }]));
+      if (!isStaged) edits.setDraft(address, { ...edit, type, text }, author);
+      if (outcome === 'pasted') location.assign(link('edit', namespace, key, { back: location.hash }));
+      if (cell.querySelector('.inline-editor')) draw();
+      emit('change'); // The list doesn't refresh during an edit.
     }
-    draw();
+    return h('button', {
+      type: 'button', class: 'inline-value', onclick: () => inlineEditor(cell, value, `Value of ${key}`, signal, finish)
+    }, h('span', { class: 'visually-hidden' }, `Edit ${key}: `), previewElement, icon('edit'));
   }
 
-  on('tray', () => {
-    if (staged(namespace, key) !== pending) draw();
-  }, signal);
+  on('tray', () => edits.item(namespace, key) !== pending && draw(), signal);
+  on('sensitive', () => isSensitive(namespace, key) && !cell.querySelector('.mask') && draw(), signal);
   draw();
   return h('li', {}, row);
 }
@@ -94,43 +98,49 @@ const isShortLine = (value) =>
   isText(value) && (value.text ?? '').length <= PREVIEW_LENGTH && !/[\r\n\uFEFF]/.test(withoutEnding(value.text ?? ''));
 
 /**
+ * Receives the text of an inline editor. Only a text that is 'done' is complete. The others become drafts, because the
+ * page has gone, or because the user has pasted several lines, which need the editor.
+ * @typedef {(text: string, outcome: 'done' | 'interrupted' | 'pasted') => Promise<void>} OnFinish
+ */
+
+/**
  * Shows a text field until the user presses Enter, Tab or Escape, it loses the focus, or the row is removed.
  * @param {HTMLElement} cell
  * @param {Value} value
  * @param {string} label
  * @param {AbortSignal} signal
- * @param {(text?: string) => void} onFinish gets no text after Escape
+ * @param {OnFinish} onFinish
  */
 function inlineEditor(cell, { text = '' }, label, signal, onFinish) {
   const input = h('input', {
-    'class': 'mono', 'aria-label': label, 'spellcheck': 'false', 'autocapitalize': 'off', 'value': withoutEnding(text)
+    'class': 'mono inline-editor', 'aria-label': label, 'spellcheck': 'false', 'autocapitalize': 'off',
+    'value': withoutEnding(text),
   });
   const editing = new AbortController();
-  /**
-   * Ends the edit. If onFinish throws, as when the tray is full, it shows the error and cancels the edit instead.
-   * @param {{keep: boolean}} options
-   */
-  function finish({ keep }) {
+  /** @param {Parameters<OnFinish>[1]} outcome */
+  function finish(outcome, typed = input.value) {
     editing.abort();
-    try {
-      // The input hides the value's final line ending, so put it back.
-      onFinish(keep ? input.value + endingOf(text) : undefined);
-    } catch (error) {
-      toast(Problem.from(error).message);
-      onFinish();
-    }
+    // The input hides the value's final line ending, so put it back.
+    return onFinish(typed + endingOf(text), outcome);
   }
   const options = { signal: editing.signal };
   input.addEventListener('keydown', (event) => {
     if (!['Enter', 'Escape', 'Tab'].includes(event.key) || event.isComposing) return;
     if (event.key !== 'Tab') event.preventDefault();
-    finish({ keep: event.key !== 'Escape' });
+    finish('done', event.key === 'Escape' ? withoutEnding(text) : input.value);
     cell.querySelector('button')?.focus();
   }, options);
+  input.addEventListener('paste', (event) => {
+    const pasted = withoutEnding(event.clipboardData?.getData('text') ?? '');
+    if (!/[\r\n]/.test(pasted)) return;
+    event.preventDefault();
+    const { value, selectionStart, selectionEnd } = input;
+    finish('pasted', value.slice(0, selectionStart ?? 0) + pasted + value.slice(selectionEnd ?? 0));
+  }, options);
   // Switching to another window also fires blur, but must not end the edit.
-  input.addEventListener('blur', () => document.hasFocus() && finish({ keep: true }), options);
-  signal.addEventListener('abort', () => finish({ keep: true }), options);
-  addEventListener('pagehide', () => finish({ keep: true }), options);
+  input.addEventListener('blur', () => document.hasFocus() && finish('done'), options);
+  signal.addEventListener('abort', () => finish('interrupted'), options);
+  addEventListener('pagehide', () => finish('interrupted'), options);
   fill(cell, input);
   input.focus();
   input.select();

@@ -1,11 +1,12 @@
 // All keys under a prefix with their values, or those that match a search.
 import { fill, h } from '../lib/dom.js';
+import { get } from '../lib/http.js';
 import { may, scopes } from '../lib/rights.js';
 import { folderOf, isPrefix, link } from '../lib/route.js';
 import { listKeys } from '../lib/store.js';
 import { icon } from '../ui/icons.js';
 import { pagedList } from '../ui/list.js';
-import { emptyState, linkButton, noAccess, permissionBadge } from '../ui/parts.js';
+import { bidiText, emptyState, field, linkButton, noAccess, permissionBadge } from '../ui/parts.js';
 import { keyRow } from './key-row.js';
 import { uploadButton } from './upload.js';
 import { valueView } from './value.js';
@@ -33,6 +34,7 @@ function folderView({ namespace, path, query, caller, signal, actions }) {
       icon('lock'), 'Showing only the keys that you may read.'),
     search && h('p', { class: 'muted' }, `Matches in ${namespace}. `,
       h('a', { href: `#/search?${new URLSearchParams({ search })}` }, 'Search all namespaces')),
+    caller.who === 'anonymous' && !search && openFolders(namespace, path, signal),
     h('div', { class: 'card table' },
       h('div', { 'class': 'key-row entry columns', 'aria-hidden': 'true' },
         ['Key', 'Value', 'Last change'].map((name) => h('span', {}, name))),
@@ -51,4 +53,32 @@ function folderView({ namespace, path, query, caller, signal, actions }) {
             'New keys appear as they are written. Deleted keys are under History.'),
       })),
   ];
+}
+
+/**
+ * Returns an element that leads a caller without a token into the folders that need none. It stays empty unless the
+ * node refuses to list the path, as it does if a sensitive prefix lies inside, or if a rule opens only one folder.
+ * @param {string} namespace @param {string} path @param {AbortSignal} signal
+ */
+function openFolders(namespace, path, signal) {
+  const element = h('div', { class: 'optional-notices' });
+  const input = h('input', { class: 'mono', required: true, placeholder: `${path}web/`, spellcheck: 'false' });
+  /** @param {SubmitEvent} event */
+  function onsubmit(event) {
+    event.preventDefault();
+    location.assign(link('keys', namespace, input.value.trim().replace(/[^/]$/, '$&/')));
+  }
+  get(`keys/${namespace}`, { prefix: path, limit: 1 }, signal).catch(async (error) => {
+    if (!error.isDenial) return;
+    // The feed has only the changes that the caller may read.
+    /** @type {{revisions: {changes: {key: string}[]}[]}} */
+    const { revisions } = await get('activity', { namespace, prefix: path }, signal).catch(() => ({ revisions: [] }));
+    const places = new Set(revisions.flatMap(({ changes }) => changes).map(({ key }) => folderOf(key) || key));
+    fill(element, h('form', { class: 'card padded stack tight', onsubmit },
+      h('h2', {}, 'Without a token, you may read only parts of this'),
+      h('p', { class: 'row' }, [...places].filter((place) => place !== path).sort().map((place) =>
+        h('a', { class: 'mono', href: link('keys', namespace, place) }, bidiText(place)))),
+      h('div', { class: 'row fields' }, field('Open a folder', input), h('button', {}, 'Open'))));
+  });
+  return element;
 }

@@ -1,6 +1,6 @@
 // Lets the user choose the layers (folders) of the Environments and Effective pages. The choice is stored in the URL.
 import { fill, h } from '../lib/dom.js';
-import { Problem } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
 import { MAX_COLUMNS, asFolder, candidateLayers, ownLayer } from '../lib/layers.js';
 import { link } from '../lib/route.js';
 import { openDialog } from '../ui/dialog.js';
@@ -54,12 +54,12 @@ function chooseLayers(root, stacks, folders, onChosen) {
   const list = h('div', { class: 'stack tight' });
   const add = button([icon('plus'), 'Add a layer'], () => addRow([]).focus(), 'quiet');
   /**
-   * Adds two inputs, for a stack's own layer and for the layer that it inherits from. Returns the first.
+   * Adds two inputs, for a stack's own layer and for the layers that it inherits from. Returns the first.
    * @param {Stack} stack
    */
   function addRow(stack) {
     const layer = input(ownLayer(stack) ?? '', `${root}prod/`);
-    const parent = input(stack.at(-2) ?? '', 'Nothing');
+    const parent = input(stack.slice(0, -1).join(', '), 'Nothing');
     rows.push({ layer, parent });
     add.hidden = rows.length >= MAX_COLUMNS;
     list.append(h('div', { class: 'row fields' },
@@ -71,31 +71,26 @@ function chooseLayers(root, stacks, folders, onChosen) {
   const suggestions = h('datalist', { id: 'layer-folders' });
   folders.then((all) => fill(suggestions, all.map((value) => h('option', { value }))));
   const help = h('p', { class: 'muted' },
-    'A layer is a folder. Values are promoted from each layer to the next. Empty a layer to remove it.');
+    'A layer is a folder. Values are promoted from each layer to the next. It may inherit from several, as in base/, eu/. Empty a layer to remove it.');
   openDialog('Choose layers', [help, list, suggestions, h('div', {}, add)], {
     label: 'Show',
     run() {
-      const parents = new Map(rows.map(({ layer, parent }) => [asFolder(layer.value), asFolder(parent.value)]));
-      parents.delete('');
-      onChosen([...parents.keys()].map((layer) => stackOf(layer, parents)));
+      onChosen(rows.filter(({ layer }) => layer.value).map(({ layer, parent }) => stackOf(layer.value, parent.value)));
     },
   });
 }
 
 /**
- * Returns a layer after its ancestors, base first. It throws on a cycle.
+ * Returns a layer after the layers that it inherits from. A folder's name may have a comma, but no space after it.
  * @param {string} layer
- * @param {Map<string, string>} parents
+ * @param {string} parents
  */
 function stackOf(layer, parents) {
-  const stack = [layer];
-  for (let parent = parents.get(layer); parent; parent = parents.get(parent)) {
-    if (stack.includes(parent)) {
-      throw new Problem({
-        status: 400, title: 'A layer inherits from itself', detail: `Change what ${stack[0]} inherits from.`
-      });
-    }
-    stack.unshift(parent);
+  const stack = [...parents.split(/(?<=\/),\s*|, +/), layer].filter(Boolean).map(asFolder);
+  if (new Set(stack).size < stack.length) {
+    throw new Problem({
+      status: 400, title: 'A layer inherits from itself', detail: `Change what ${ownLayer(stack)} inherits from.`
+    });
   }
   return stack;
 }

@@ -4,11 +4,11 @@ import { h } from '../lib/dom.js';
 import { hasFields } from '../lib/fields.js';
 import { count, escapeInvisible, size } from '../lib/format.js';
 import { namesOf, outline, syntaxOf } from '../lib/outline.js';
-import { staged } from '../lib/tray.js';
+import { edits } from '../lib/tray.js';
 import { bytesOf, isText, toEditor } from '../lib/value.js';
 import { bidiText } from '../ui/parts.js';
 /** @import {Child} from '../lib/dom.js' */
-/** @import {Field} from '../lib/fields.js' */
+/** @import {Effective, Field} from '../lib/fields.js' */
 /** @import {Row} from '../lib/layers.js' */
 /** @import {Running} from '../lib/served.js' */
 /** @import {Entry} from '../lib/store.js' */
@@ -17,8 +17,9 @@ import { bidiText } from '../ui/parts.js';
 /**
  * One environment's value of a key or field. `from` is the stored entry that supplies it. `id` is the stored value as
  * text, by which cells are compared. If `pending` is set, `content` shows the tray's value instead. `text` is the
- * shown value, unless `content` only describes it.
- * @typedef {{from: Entry, id: string, content: Child, text?: string, pending?: boolean}} Cell
+ * shown value, unless `content` only describes it. `isForeign` is set if the value comes from another row's key, as
+ * the field host of db may from db/host.
+ * @typedef {{from: Entry, id: string, content: Child, text?: string, pending?: boolean, isForeign?: boolean}} Cell
  */
 /** The text of each field, for the files that are already parsed. @typedef {Map<Value, Map<string, string>>} Cache */
 
@@ -32,26 +33,30 @@ const MIN_FOLDED_LENGTH = 6;
  * @param {string} key in the environment's own layer, such as prod/pool
  * @param {Entry[]} sources the stored entries in layer order, such as base/pool and prod/pool
  * @param {boolean} isFile
+ * @param {Effective} [merged] the node's answer, which only a collapsed file such as app.yaml lacks
  * @returns {Cell | undefined}
  */
-export function keyCell(namespace, key, sources, isFile) {
-  const stored = sources.at(-1);
+export function keyCell(namespace, key, sources, isFile, merged = { key: sources.at(-1)?.key }) {
+  const supplierKey = merged.error ? sources.at(-1)?.key : merged.key;
+  const own = sources.find((entry) => entry.key === supplierKey);
   // null is a pending deletion, and undefined means that no value is pending.
-  const pending = staged(namespace, key)?.value;
-  const value = pending ?? stored;
-  if (!value) return undefined;
+  const pending = edits.item(namespace, key)?.value;
+  if (!supplierKey && !pending) return undefined;
+  // A key of another row, or one that exists only in the tray, gets a placeholder with revision 0.
+  const from = own ?? { type: 'text/plain', key: supplierKey ?? key, revision: 0 };
+  const cell = { from, pending: pending !== undefined, isForeign: Boolean(supplierKey) && !own };
 
-  // A file merges all its layers, but for any other key only the last counts.
-  const effectiveSources = isFile ? sources : sources.slice(-1);
-  const content = isFile ? lineCount(value) : preview(value);
-  return {
-    // A key that exists only in the tray has no stored entry, so it gets a placeholder with revision 0.
-    from: stored ?? { ...value, key, revision: 0 },
-    id: JSON.stringify(effectiveSources.map(({ type, text, base64 }) => [type, text ?? base64])),
-    content: pending === null ? remark('Deleted') : content,
-    text: isFile || pending === null ? undefined : value.text,
-    pending: pending !== undefined,
-  };
+  /** @type {Value | undefined} */
+  const stored = merged.value ? { type: 'text/plain', text: displayJSON(merged.value) } : own;
+  // A file merges all its layers, but any other key has one value.
+  const parts = isFile && !merged.value ? sources : [stored ?? []].flat();
+  const id = merged.deleted ? '' : JSON.stringify(parts.map(({ type, text, base64 }) => [type, text ?? base64]));
+  if (pending === null || (merged.deleted && !pending)) return { ...cell, id, content: remark('Deleted') };
+  if (merged.error && !pending && !isFile) return { ...cell, id, content: remark(`Can't be merged: ${merged.error}`) };
+  const value = pending ?? stored ?? from;
+  return isFile
+    ? { ...cell, id, content: lineCount(pending ?? own ?? value) }
+    : { ...cell, id, content: preview(value), text: value.text };
 }
 
 /**
@@ -63,15 +68,15 @@ export function keyCell(namespace, key, sources, isFile) {
  */
 export function fieldCell(entries, field, pendingText) {
   const pending = pendingText !== undefined;
-  let from = entries.find((entry) => entry.key === field?.key);
+  if (!field && !pending) return undefined;
+  const own = entries.find((entry) => entry.key === field?.key);
   // A field that exists only in the tray comes from no stored entry, so any entry serves as a placeholder.
-  if (!from && pending) from = entries[0];
-  if (!from) return undefined;
+  const from = own ?? { ...entries[0], key: field?.key ?? entries[0].key };
 
-  const storedText = field?.json && displayJSON(field.json);
+  const storedText = field?.value && displayJSON(field.value);
   const text = pendingText ?? storedText;
   const content = text === undefined ? remark('Deleted') : truncatedText(text);
-  return { from, id: field?.json ?? '', content, text, pending };
+  return { from, id: field?.value ?? '', content, text, pending, isForeign: field && !own };
 }
 
 /**
@@ -79,7 +84,7 @@ export function fieldCell(entries, field, pendingText) {
  * @param {string} namespace @param {string} key @param {string} pointer @param {Cache} cache
  */
 export function pendingField(namespace, key, pointer, cache) {
-  const item = staged(namespace, key);
+  const item = edits.item(namespace, key);
   if (!item?.value) return undefined;
   const before = item.base ? fieldText(key, item.base, pointer, cache) : undefined;
   const after = fieldText(key, item.value, pointer, cache);

@@ -1,22 +1,24 @@
 // Restores the live keys to a release.
 import { keysOf } from '../lib/channels.js';
 import { h } from '../lib/dom.js';
+import { MAX_ITEMS } from '../lib/edit-store.js';
 import { count } from '../lib/format.js';
-import { Problem, post, postDryRun } from '../lib/http.js';
+import { post, postDryRun } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
 import { readChanges } from '../lib/releases.js';
 import { may } from '../lib/rights.js';
 import { revealEntry } from '../lib/store.js';
-import { MAX_ITEMS, stage } from '../lib/tray.js';
 import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
 import { liveView } from '../ui/live.js';
-import { button, field, problemNotice, warningNotices } from '../ui/parts.js';
-import { openTray } from '../ui/tray.js';
-import { announceWrite } from './running.js';
+import { button, field, notice, problemNotice, warningNotices } from '../ui/parts.js';
+import { reviewWayBack } from '../ui/tray.js';
+import { affectedChannels, announceWrite } from './running.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Child} from '../lib/dom.js' */
-/** @import {ViewScope, Sides} from '../lib/releases.js' */
+/** @import {Sides} from '../lib/releases.js' */
 /** @import {Change} from '../lib/store.js' */
+/** On a channel's page, `origin` names that channel. @typedef {import('../lib/releases.js').ViewScope & {origin?: string}} ViewScope */
 
 // A release is an immutable copy of some keys. The live keys are the keys as they are stored now. The tray holds the
 // user's unpublished changes.
@@ -62,7 +64,7 @@ export function restoreButtons(viewScope, release, sides, label, offeredLayers =
  * @param {Channel} channel
  * @param {AbortSignal} signal ends the buttons' updates
  */
-export function restoreChangedButtons(viewScope, { policy, stable = '', rollout }, signal) {
+export function restoreChangedButtons(viewScope, { name, policy, stable = '', rollout }, signal) {
   /** @param {string} prefix @param {string} [to] a release, instead of the live keys */
   async function differs(prefix, to) {
     const { items, next } = await readChanges(viewScope.namespace, { prefix, from: stable, to }, undefined, signal);
@@ -84,7 +86,7 @@ export function restoreChangedButtons(viewScope, { policy, stable = '', rollout 
   }
   const draw = (/** @type {string[] | undefined} */ layers) =>
     h('div', { class: 'stack tight' },
-      restoreButtons(viewScope, stable, keysOf(policy), 'Restore the live keys', layers));
+      restoreButtons({ ...viewScope, origin: name }, stable, keysOf(policy), 'Restore the live keys', layers));
   if (!policy.layers) return draw(undefined);
   return liveView(signal, changedLayers, draw);
 }
@@ -115,9 +117,12 @@ async function restoreRelease(viewScope, release, part) {
  * @param {Sides} part
  * @param {string} title
  */
-async function confirmRollback({ namespace, signal }, toRelease, { prefix }, title) {
+async function confirmRollback({ namespace, signal, origin }, toRelease, { prefix }, title) {
   /** @type {{from: number, changes: Change[], next?: string, warnings: string[]}} */
   const { from, changes, next, warnings } = await postDryRun(`rollback/${namespace}`, { toRelease, prefix });
+  const keys = changes.map(({ key }) => key);
+  const { channels } = keys.length > 0 ? await affectedChannels(namespace, keys, signal) : { channels: [] };
+  const others = channels.map(({ name }) => name).filter((name) => origin && name !== origin);
   // The user has left the page or opened another dialog. Returning true keeps the caller from opening one too.
   if (signal.aborted || document.querySelector('dialog[open]')) return true;
   if (changes.length === 0 && !next) return false;
@@ -125,6 +130,8 @@ async function confirmRollback({ namespace, signal }, toRelease, { prefix }, tit
   return openDialog(title, [
     h('p', { class: 'muted' },
       `This changes ${next ? 'more than these ' : ''}${count(changes.length, 'live key')} in one new revision. It moves no channel.`),
+    others.length > 0 && notice('warn', `This also changes the stored keys of channel ${others.join(', ')}`,
+      h('p', {}, 'Its readers keep what they have until its next rollout, which takes these values along.')),
     field('Reason', reason),
     ...warningNotices(warnings),
     ...changes.map((change) => changeCard({ ...change, after: change.after && { ...change.after, release: toRelease } },
@@ -135,7 +142,7 @@ async function confirmRollback({ namespace, signal }, toRelease, { prefix }, tit
       // `from` is the previewed revision. It is the condition that keeps the rollback from undoing a change that the
       // user hasn't seen.
       await post(`rollback/${namespace}`, { from, toRelease, prefix, reason: reason.value });
-      announceWrite(namespace, changes, `Restored release ${toRelease}`, reason.value);
+      announceWrite(namespace, changes, `Restored release ${toRelease}`, reason.value, origin);
     },
   });
 }
@@ -146,7 +153,7 @@ async function confirmRollback({ namespace, signal }, toRelease, { prefix }, tit
  * @param {string} release
  * @param {Sides} part
  */
-async function stageRestore({ namespace, signal }, release, part) {
+async function stageRestore({ namespace, signal, origin }, release, part) {
   const changes = [];
   let cursor;
   do {
@@ -161,11 +168,9 @@ async function stageRestore({ namespace, signal }, release, part) {
   } while (cursor && changes.length <= MAX_ITEMS);
   if (changes.length === 0) return false;
   // The diff leads from the release (`before`) to the live keys (`after`), so the restore reverses it.
-  stage(...changes.map(({ key, before, after }) =>
-    ({
-      namespace, key, base: after ?? null, value: before ?? null, kind: /** @type {const} */ ('restore'),
-      note: `from release ${release}`
-    })));
-  openTray(namespace, { message: `restore release ${release}`, only: changes.map(({ key }) => key) });
+  await reviewWayBack(namespace, changes.map(({ key, before, after }) => ({
+    namespace, key, base: after ?? null, value: before ?? null, kind: 'restore', note: `from release ${release}`,
+    messages: [`restore release ${release}`], origin,
+  })));
   return true;
 }

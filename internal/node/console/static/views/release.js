@@ -15,7 +15,8 @@ import { pagedList } from '../ui/list.js';
 import { liveView } from '../ui/live.js';
 import { maskIfSensitive } from '../ui/mask.js';
 import {
-  badge, bidiText, button, detailList, emptyState, field, linkButton, noAccess, permissionBadge, timestamp, toast
+  badge, bidiText, button, detailList, emptyState, field, linkButton, noAccess, notice, permissionBadge, timestamp,
+  toast
 } from '../ui/parts.js';
 import { releaseChanges } from './release-changes.js';
 import { restoreButtons } from './release-restore.js';
@@ -101,7 +102,7 @@ function summary(context, release, channels) {
         ...targets.map((channel) =>
           button([icon('rocket'), `Roll out to ${channel.name}`], () => startDialog(context, channel, release))),
         may(caller, 'write', prefix)
-          ? button('Delete this release', () => confirmDelete(context, release), 'danger')
+          ? button('Delete this release', () => confirmDelete(context, release, channels), 'danger')
           : permissionBadge('write'))),
     detailList([['Prefix', prefix ? h('code', {}, bidiText(prefix)) : 'the whole namespace'],
       ['Layers', layers && h('code', {}, bidiText(layers.join(' + ')))], ['Revision', revision], ['Keys', keys],
@@ -161,17 +162,21 @@ function content({ namespace, path, signal }, release) {
   });
 }
 
-/** @param {Context} context @param {Release} release */
-function confirmDelete({ namespace, path }, { name, prefix }) {
+/** @param {Context} context @param {Release} release @param {Channel[]} channels */
+function confirmDelete({ namespace, path }, { name, prefix }, channels) {
   const write = releaseWriter(namespace);
-  openDialog(`Delete release ${name}`,
-    h('p', {}, 'Programs that name this release can no longer read it. The current keys stay as they are.'), {
-      label: 'Delete release',
-      danger: true,
-      async run() {
-        await write(name, { method: 'DELETE', query: { prefix } });
-        toast(`Deleted release ${name}`);
-        location.assign(link('releases', namespace, path));
-      },
-    });
+  openDialog(`Delete release ${name}`, [
+    h('p', {}, 'Programs that name this release can no longer read it. The current keys stay as they are.'),
+    ...channels.filter(({ previous }) => previous === name).map((channel) =>
+      notice('danger', `Channel ${channel.name} could no longer undo its last rollout`,
+        h('p', {}, 'An undo returns its readers to this release.'))),
+  ], {
+    label: 'Delete release',
+    danger: true,
+    async run() {
+      await write(name, { method: 'DELETE', query: { prefix } });
+      toast(`Deleted release ${name}`);
+      location.assign(link('releases', namespace, path));
+    },
+  });
 }

@@ -1,7 +1,8 @@
 // Previews a rollback, then applies exactly what the preview showed.
 import { h } from '../lib/dom.js';
 import { count } from '../lib/format.js';
-import { Problem, post, postDryRun } from '../lib/http.js';
+import { post, postDryRun } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
 import { may } from '../lib/rights.js';
 import { folderOf, isPrefix, link } from '../lib/route.js';
 import { readKey, valueAt, writeKey } from '../lib/store.js';
@@ -54,8 +55,9 @@ async function planKey(context, to) {
   if (rollback && !rollback.all && rollback.changes.every((change) => change.key === key)) return rollback;
   const [before, after] = await Promise.all([readKey(namespace, key), valueAt(namespace, key, String(to))]);
   // Writes the old value, on condition that the key is still at the previewed revision (0 if it doesn't exist).
+  // Like a rollback, it is never refused as harmful.
   const write = async (/** @type {{dryRun: boolean}} */ { dryRun }) =>
-    after && writeKey(namespace, key, after, before?.revision ?? 0, { dryRun });
+    after && writeKey(namespace, key, after, before?.revision ?? 0, { dryRun, force: true });
   // A dry run, so that a refusal or a warning appears before the user confirms.
   const tried = await write({ dryRun: true });
   return {

@@ -1,24 +1,25 @@
 // Reverts one revision. Where possible, the user reviews and publishes the revert in the tray like any other change.
 import { h } from '../lib/dom.js';
+import { editOnNode } from '../lib/fields.js';
 import { count } from '../lib/format.js';
-import { Problem, get, postDryRun } from '../lib/http.js';
-import { postWithMessage } from '../lib/publish.js';
+import { get, messageHeader, post, postDryRun } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
 import { may } from '../lib/rights.js';
-import { stage, staged } from '../lib/tray.js';
+import { readChange, revealEntry, valueOf } from '../lib/store.js';
+import { proposeRevert } from '../lib/transaction.js';
+import { edits, startingPoint } from '../lib/tray.js';
 import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
 import { ownerNotices } from '../ui/owner.js';
-import { field, notice, problemNotice, toast, warningNotices } from '../ui/parts.js';
-import { openTray } from '../ui/tray.js';
+import { field, notice, problemNotice, warningNotices } from '../ui/parts.js';
+import { reviewWayBack } from '../ui/tray.js';
 import { announceWrite } from './running.js';
-/** @import {Entry} from '../lib/store.js' */
+/** @import {Revert, RevertedKey} from '../lib/transaction.js' */
 
 /**
- * The dry run of a revert. `before` is the current entry, and `after` the entry to restore. After a conflict, `merged`
- * undoes the revision and keeps the later changes. If that merge is impossible, `refusal` gives the reason.
- * @typedef {{reason?: string, changed: number, conflicts?: number, changes: {key: string, conflict?: boolean,
- *   refusal?: string, before?: Entry, after?: Entry, merged?: Entry}[], warnings: string[]}} Preview
+ * The dry run of a revert.
+ * @typedef {{reason?: string, changed: number, conflicts?: number, changes: RevertedKey[], warnings: string[]}} Preview
  */
 
 /** How many characters of the original message a revert's message quotes. */
@@ -49,26 +50,24 @@ async function revert(namespace, revision) {
   if (document.querySelector('dialog[open]')) return;
   const { changes, changed, reason } = preview;
   const message = reason ? `Revert "${[...reason].slice(0, MAX_QUOTED).join('')}"` : `Revert revision ${revision}`;
-  // The tray can take the revert only if the preview is complete, the caller may write each key, and no key has
-  // another kind of pending change.
-  const fitsTray = changes.length === changed
-    && changes.every(({ key }) => may(caller, 'write', key) && (staged(namespace, key)?.kind ?? 'revert') === 'revert');
-  if (!fitsTray) {
+  // The tray can take the revert only if the preview is complete, and the caller may write each key.
+  if (changes.length !== changed || !changes.every(({ key }) => may(caller, 'write', key))) {
     revertWithoutTray(namespace, revision, preview, message);
     return;
   }
-  // `source` tells the tray where to fetch the value again after a reload: the key just before the reverted revision.
-  // A merged value was never stored, so it has no source.
-  stage(...changes.map(({ key, before, after, merged, conflict, refusal }) => ({
-    namespace, key, base: before ?? null, value: merged ?? after ?? null, kind: /** @type {const} */ ('revert'),
-    note: `of revision ${revision}${merged ? ', keeping later changes' : ''}`,
-    source: after && !merged ? { key, revision: revision - 1 } : undefined, overwrites: conflict && !merged, refusal,
-  })));
-  // Preselect only the keys whose revert loses no later change.
-  const only = changes.filter(({ conflict, merged }) => !conflict || merged).map(({ key }) => key);
-  // stage drops changes that equal the stored value, so the tray may have none of them.
-  if (changes.some(({ key }) => staged(namespace, key))) openTray(namespace, { message, only });
-  else toast(`Nothing to revert: the keys have their values from before revision ${revision}`);
+  /** @type {Revert} */
+  const request = {
+    namespace, revision, message,
+    readWritten: async (key) => revealEntry(namespace, key, valueOf((await readChange(namespace, key, revision))[0])),
+    undo: (key, target, undo) =>
+      editOnNode(namespace, key, target, { undo }).then((result) => (typeof result === 'string' ? undefined : result)),
+  };
+  const proposals = [];
+  for (const change of changes) {
+    await startingPoint(namespace, change.key); // This fetches what a reload has dropped.
+    proposals.push(await proposeRevert(edits, request, change) ?? []);
+  }
+  await reviewWayBack(namespace, proposals.flat());
 }
 
 /**
@@ -81,7 +80,7 @@ async function revert(namespace, revision) {
 function revertWithoutTray(namespace, revision, { changes, changed, conflicts = 0, warnings }, message) {
   const input = h('input', { value: message });
   async function run() {
-    await postWithMessage(`revert/${namespace}`, { revision }, input.value);
+    await post(`revert/${namespace}`, { revision }, { headers: messageHeader(input.value) });
     announceWrite(namespace, changes, `Reverted revision ${revision}`, input.value);
   }
   // The notice that says why the revert is impossible, or false. With a blocker, the dialog has no Revert button.

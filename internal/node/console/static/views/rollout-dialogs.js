@@ -1,15 +1,14 @@
 // The dialogs that start or end a channel's rollouts.
 import {
-  ifUnchanged, keysOf, readWithdrawn, runningRollout, sendRolloutAction, visibleChannels
+  ifUnchanged, keysOf, readWithdrawn, rereadChannel, runningRollout, sendRolloutAction
 } from '../lib/channels.js';
 import { fill, h } from '../lib/dom.js';
 import { childController, emit } from '../lib/events.js';
-import { Problem, request } from '../lib/http.js';
-import { stageOf } from '../lib/layers.js';
-import { reasonHeader } from '../lib/publish.js';
-import { containsPath, listReleases, readChanges } from '../lib/releases.js';
+import { forceHeader, messageHeader, request } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
 import { openDialog } from '../ui/dialog.js';
 import { bidiText, command, field, notice, problemNotice, toast } from '../ui/parts.js';
+import { previewList } from './preview.js';
 import { releaseChanges } from './release-changes.js';
 import { channelLink } from './rollout-summary.js';
 /** @import {Channel} from '../lib/channels.js' */
@@ -24,8 +23,8 @@ import { channelLink } from './rollout-summary.js';
  * @typedef {{lead?: Child, reason?: string}} Offer
  */
 
-/** Limits the other channels whose withdrawn changes a rollout is checked for. */
-const MAX_COMPARED_CHANNELS = 10;
+/** How often a start is repeated if a step of the running rollout comes between its check and its request. */
+const MAX_START_ATTEMPTS = 3;
 
 /** Shows the node's warnings about a channel's layers, such as a misspelled one. @param {Channel} channel */
 export function layerNotice({ stable, layerWarnings = [] }) {
@@ -39,78 +38,42 @@ export function layerNotice({ stable, layerWarnings = [] }) {
 /**
  * Warns if a rollout would bring back changes of an earlier rollout that was withdrawn or undone. Those actions leave
  * the change in the stored keys, so the next release has it again. Returns false if there are no such changes.
- * `prefix` must cover the keys of both the channel and the release.
- * @param {ViewScope} viewScope
- * @param {Channel} channel
- * @param {{release?: string, revision?: number, prefix?: string}} source
+ * @param {Awaited<ReturnType<typeof readWithdrawn>>} found
  */
-export async function withdrawnNotice(viewScope, channel, source) {
-  const found = await readWithdrawn(viewScope, channel, source);
+export function withdrawnNotice(found) {
   if (!found) return notice('warn', 'The rollout was not checked for withdrawn changes');
-  const changes = [
-    ...found.changes.map((change) => ({ ...change, place: '' })),
-    ...await withdrawnElsewhere(viewScope, channel, source).catch(() => []),
-  ];
-  return changes.length > 0 && notice('danger', 'This brings back changes that were taken from the readers',
+  return found.changes.length > 0 && notice('danger', 'This brings back changes that were taken from the readers',
     h('div', {},
-      changes.map(({ key, state, place, release }) =>
-        h('p', {}, h('code', {}, bidiText(key)), ` was ${state}${place} with ${release}.`))),
+      found.changes.map(({ key, state, release }) =>
+        h('p', {}, h('code', {}, bidiText(key)), ` was ${state} with ${release}.`))),
     h('p', {}, found.more && 'There may be more. ', 'To leave them out, restore those keys first.'));
-}
-
-/**
- * Returns the changes of shared layers that a rollout takes along, although another channel has taken them back.
- * @param {ViewScope} viewScope
- * @param {Channel} channel
- * @param {{release?: string, revision?: number}} source
- */
-async function withdrawnElsewhere(viewScope, channel, { release, revision }) {
-  const { layers } = channel.policy;
-  if (!layers || !channel.stable) return [];
-  const scope = { ...viewScope, path: channel.policy.prefix };
-  const others = (await visibleChannels(scope))
-    .filter(({ name, policy }) => name !== channel.name && policy.layers?.some((layer) => layers.includes(layer)));
-  if (others.length === 0) return [];
-  // This channel's release lacks the other channels' own layers, so they check the revision that it copied.
-  const keysRevision = release ? (await listReleases(scope)).find(({ name }) => name === release)?.revision : revision;
-  const changes = [];
-  // Lasting environments come first, so that many previews such as pr-17 can't hide staging.
-  const isLasting = (/** @type {Channel} */ { name }) => Number(stageOf(`${name}/`) >= 0);
-  others.sort((a, b) => isLasting(b) - isLasting(a));
-  for (const other of others.slice(0, MAX_COMPARED_CHANNELS)) {
-    const found = await readWithdrawn(scope, other, { revision: keysRevision });
-    const sharedChanges = found?.changes.filter(({ key }) => containsPath(channel.policy, key)) ?? [];
-    for (const change of sharedChanges) {
-      const sides = { ...keysOf(channel.policy), key: change.key, from: channel.stable, to: release, revision };
-      const { items } = await readChanges(scope.namespace, sides, undefined, scope.signal);
-      if (items.length > 0) changes.push({ ...change, place: ` in channel ${other.name}` });
-    }
-  }
-  return changes;
 }
 
 /**
  * Previews a rollout of the release `source`, or without it of the currently stored keys, and starts exactly that.
  * @param {ViewScope} viewScope
- * @param {Channel} channel
+ * @param {Channel} listed
  * @param {Release} [source]
  * @param {Offer} [offer]
  */
-export async function startDialog(viewScope, channel, source, offer = {}) {
+export async function startDialog(viewScope, listed, source, offer = {}) {
   const { namespace, signal } = viewScope;
   const release = source?.name;
-  const { name, policy, stable } = channel;
+  const { name } = listed;
   const title = `Roll out ${release ?? 'the live keys'} to channel ${name}`;
   // The reply gives the warnings about layers, which a list of channels lacks. It also gives the store's revision, so
   // that the preview and the rollout use the same live keys.
-  const reply = await request(`channels/${namespace}/${name}`, { query: { prefix: policy.prefix }, signal })
+  const reply = await request(`channels/${namespace}/${name}`, { query: { prefix: listed.policy.prefix }, signal })
     .catch(Problem.from);
   // Requests take time. Don't interrupt a user who has since left the page or opened another dialog.
   const userMovedOn = () => signal.aborted || document.querySelector('dialog[open]');
   if (reply instanceof Problem) return userMovedOn() ? undefined : openDialog(title, problemNotice(reply));
+  /** @type {Channel} */
+  const channel = reply.body;
+  const { policy, stable } = channel;
   // A named release never changes, so it needs no revision.
   const revision = release ? undefined : reply.revision;
-  const withdrawn = await withdrawnNotice(viewScope, channel, { release, revision, prefix: source?.prefix });
+  const withdrawn = await readWithdrawn(viewScope, channel, { release, revision, prefix: source?.prefix });
   if (userMovedOn()) return undefined;
 
   const lifetime = childController(signal);
@@ -124,26 +87,48 @@ export async function startDialog(viewScope, channel, source, offer = {}) {
   const dialog = openDialog(title, [
     h('div', { class: 'stack tight' }, offer.lead, effect),
     // The warnings describe the live keys, and a named release has its own.
-    !release && layerNotice(reply.body),
-    withdrawn,
+    !release && layerNotice(channel),
+    withdrawnNotice(withdrawn),
     replacedRollout && notice('warn', `This replaces the rollout of ${replacedRollout.release}`),
     stable && policy.checks.length > 0 && checksNotice(namespace, channel),
     field('Reason', reason),
     stable && h('label', { class: 'row' }, skipSteps, 'Skip the steps'),
-    releaseChanges({ namespace, signal: lifetime.signal }, { ...keysOf(policy), from: stable, to: release, revision }),
+    previewList({ namespace, signal: lifetime.signal }, { channel: name, prefix: policy.prefix, release, revision }),
   ], {
     label: 'Start',
-    async run() {
-      // Send no condition while a rollout runs, because each of its steps changes the channel's revision.
-      const condition = replacedRollout ? {} : ifUnchanged(channel);
-      await sendRolloutAction(namespace, channel,
-        { action: 'start', release, revision, now: skipSteps.checked, reason: reason.value },
-        condition, source?.prefix);
+    async run(force) {
+      const action = { action: 'start', release, revision, now: skipSteps.checked, reason: reason.value };
+      await ifStillAsShown(namespace, channel, (condition) =>
+        sendRolloutAction(namespace, channel, action, { ...condition, ...forceHeader(force) }, source?.prefix));
       emit('change');
       location.assign(channelLink(namespace, channel));
     },
   });
   return dialog.addEventListener('close', () => lifetime.abort());
+}
+
+/**
+ * Sends a request on condition that a channel has the releases, rollout and policy that a dialog showed. The shown
+ * revision can't be that condition, because each step of a running rollout changes it.
+ * @param {string} namespace @param {Channel} shown @param {(condition: Record<string, string>) => Promise<unknown>} send
+ */
+async function ifStillAsShown(namespace, shown, send) {
+  const stateOf = (/** @type {Channel} */ { policy, stable, held, rollout }) =>
+    JSON.stringify([policy, stable, held, rollout?.id, rollout?.state]);
+  for (let attempt = 1; ; attempt++) {
+    const current = await rereadChannel({ namespace }, shown);
+    if (stateOf(current) !== stateOf(shown)) {
+      throw new Problem({
+        status: 409, title: `Channel ${shown.name} has changed meanwhile`,
+        detail: 'This click started nothing. Cancel, and review the current state.'
+      });
+    }
+    try {
+      return await send(ifUnchanged(current));
+    } catch (error) {
+      if (Problem.from(error).status !== 412 || attempt === MAX_START_ATTEMPTS) throw error;
+    }
+  }
 }
 
 /** Says who gets a new release, and when. @param {Channel} channel @param {boolean} skipsSteps */
@@ -197,7 +182,12 @@ export function endDialog({ namespace, signal }, channel, action, offer = {}) {
       // Send the rollout's ID, so that the action can't hit a newer rollout than the one that the user saw.
       await sendRolloutAction(namespace, channel,
         { action, rollout: rollout?.id, ...(action === 'withdraw' && { reason: reason.value }) },
-        reasonHeader(reason.value));
+        messageHeader(reason.value)).catch(async (error) => {
+        // An earlier attempt may have been applied without a reply.
+        const current = error.status === 409 && (await rereadChannel({ namespace }, channel)).rollout;
+        const wanted = { withdraw: 'withdrawn', promote: 'completed', undo: 'undone' }[action];
+        if (!current || current.id !== rollout?.id || current.state !== wanted) throw error;
+      });
       emit('change');
       toast({ withdraw: 'Withdrawn', promote: 'Promoted', undo: 'Undone' }[action]);
       location.assign(channelLink(namespace, channel));

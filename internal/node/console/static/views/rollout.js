@@ -1,17 +1,21 @@
 // The page of one channel: its rollout, the diff to the stable release, the available actions, and its readers.
 import {
-  formatDuration, ifUnchanged, keysOf, listChannels, mayRollOut, poll, runningRollout, sendRolloutAction
+  formatDuration, ifUnchanged, keysOf, listChannels, mayRollOut, poll, readWithdrawn, rereadChannel, runningRollout,
+  sendRolloutAction
 } from '../lib/channels.js';
 import { fill, h, refill } from '../lib/dom.js';
 import { childController } from '../lib/events.js';
-import { Problem, get } from '../lib/http.js';
+import { watchChanges } from '../lib/follow.js';
+import { Problem } from '../lib/problem.js';
+import { listReleases } from '../lib/releases.js';
 import { may } from '../lib/rights.js';
 import { icon } from '../ui/icons.js';
-import { runWithStatus } from '../ui/live.js';
+import { liveView, runWithStatus } from '../ui/live.js';
 import {
   badge, bidiText, button, detailList, emptyState, loading, notice, permissionBadge, problemNotice, toast
 } from '../ui/parts.js';
 import { channelDialog, deleteChannelDialog } from './channel-dialog.js';
+import { previewList } from './preview.js';
 import { readerList } from './reader-list.js';
 import { releaseChanges } from './release-changes.js';
 import { restoreChangedButtons } from './release-restore.js';
@@ -64,6 +68,7 @@ export function channelView(context) {
     if (channel) page?.show(channel);
   }
 
+  watchChanges(context.signal); // The workspace's watch reports only key changes.
   poll(context.signal, POLL_MS, () => runWithStatus(status, refresh));
   return h('div', { class: 'stack' }, status, body.element);
 }
@@ -73,8 +78,8 @@ export function channelView(context) {
  * @param {Context} context @param {Channel} channel
  * @returns {Promise<Channel | undefined>}
  */
-function readChannel({ namespace, signal }, { name, policy }) {
-  return get(`channels/${namespace}/${name}`, { prefix: policy.prefix }, signal).catch((error) => {
+function readChannel(context, channel) {
+  return rereadChannel(context, channel).catch((error) => {
     if (error.code === 'no_channel') return undefined;
     throw error;
   });
@@ -148,7 +153,7 @@ class ChannelPage {
     const headInputs = [policy, stable, previous, channel.layerWarnings, Boolean(running)];
     this.head.redrawIfChanged(headInputs, () => this.drawHead());
     this.progress.redrawIfChanged([policy, rollout], () => rollout && progressCard(this.context, channel, rollout));
-    this.changes.redrawIfChanged([stable, running?.id, reviewOutdated], () => {
+    this.changes.redrawIfChanged([stable, running?.id, rollout?.state, reviewOutdated], () => {
       this.discardDiff();
       return reviewOutdated ? this.drawOutdatedNotice() : this.drawDiff();
     });
@@ -164,7 +169,7 @@ class ChannelPage {
     if (!this.diffLoaded) {
       return 'Scroll to the end of the changes first. For more than 2,000 keys, use conclave rollout approve.';
     }
-    return this.changes.element.querySelector('.unseen')
+    return this.changes.element.querySelector('.key-changes .unseen')
       ? 'A long diff hides changed lines. Show them first, or use conclave rollout approve.'
       : '';
   }
@@ -227,20 +232,23 @@ class ChannelPage {
       this.redraw();
     };
     const empty = candidate ? undefined : h('div', { class: 'card' }, nothingToRollOut(stable));
-
-    // Warn if the diff brings back changes of a withdrawn or undone rollout.
-    const warningSlot = h('div', { hidden: true });
-    withdrawnNotice(diffContext, this.channel, { release: candidate }).then((warning) => {
-      warningSlot.hidden = !warning;
-      fill(warningSlot, warning);
-    });
+    /** @param {{changes: unknown[]}} page */
+    const onPage = ({ changes }) => empty && fill(empty, changes.length > 0
+      ? h('p', { class: 'padded muted' }, 'No key differs, but the layers do.')
+      : nothingToRollOut(stable));
+    const withdrawn = liveView(signal,
+      async () => await readWithdrawn(diffContext, this.channel, { release: candidate }) ?? null,
+      (found) => withdrawnNotice(found ?? undefined));
+    withdrawn.classList.add('optional');
+    const keyChanges = releaseChanges(diffContext, { ...keysOf(policy), from: stable, to: candidate }, { onEnd, empty });
+    keyChanges.classList.add('key-changes');
+    const question = { channel: this.channel.name, prefix: policy.prefix, release: candidate };
     return [
-      warningSlot,
-      runningRollout(this.channel)?.changesLayers && notice('warn', 'This rollout changes the layers',
-        'Readers that name only the channel may get other values, even if no key differs below. ',
-        'To see the merged changes, run conclave rollout approve, or conclave rollout start with --dry-run.'),
+      withdrawn,
       h('h3', {}, candidate ? `Changes in ${candidate}` : 'Changes that are not rolled out'),
-      releaseChanges(diffContext, { ...keysOf(policy), from: stable, to: candidate }, { onEnd, empty }),
+      keyChanges,
+      policy.layers && h('section', { 'class': 'stack', 'aria-label': 'What readers get' },
+        h('h3', {}, 'What readers get after the merge'), previewList(diffContext, question, { onPage })),
     ];
   }
 
@@ -302,8 +310,18 @@ class ChannelPage {
       hint(explanation),
       restore,
       mayWrite ? button([icon('rocket'), 'Start rollout'], start, startStyle) : permissionBadge('write'),
-      canUndo && button([icon('undo'), 'Undo'], () => endDialog(this.context, this.channel, 'undo')),
+      canUndo && this.undoOffer(previous),
     ];
+  }
+
+  /** Returns the Undo button, for as long as the release to return to exists. @param {string} previous */
+  undoOffer(previous) {
+    const { signal } = this.decisionLifetime;
+    const scope = { ...this.context, path: this.channel.policy.prefix, signal };
+    const exists = async () => (await listReleases(scope)).some(({ name }) => name === previous);
+    return liveView(signal, exists, (found) => (found
+      ? button([icon('undo'), 'Undo'], () => endDialog(this.context, this.channel, 'undo'))
+      : hint(`The last rollout can't be undone, because release ${previous} was deleted.`)));
   }
 }
 

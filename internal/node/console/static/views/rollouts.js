@@ -1,10 +1,10 @@
 // Lists the channels that overlap a folder. With the URL parameter `channel`, it shows that channel's page.
 import { fill, h } from '../lib/dom.js';
+import { pollWhileVisible } from '../lib/events.js';
 import { watchChanges } from '../lib/follow.js';
 import { writablePrefix } from '../lib/releases.js';
 import { scopes } from '../lib/rights.js';
 import { folderOf, isPrefix, link } from '../lib/route.js';
-import { pollReaders } from '../lib/failures.js';
 import { icon } from '../ui/icons.js';
 import { liveView } from '../ui/live.js';
 import { button, emptyState, linkButton, noAccess, permissionBadge } from '../ui/parts.js';
@@ -31,8 +31,8 @@ export function rolloutsView(context) {
     const channels = await listWithFailures(context);
     return Promise.all(channels.map((channel) => withDrift(context, channel)));
   }
-  // Readers' reports create no revision, so pollReaders refreshes the list too.
-  return liveView(signal, load, (channels) => channelList(namespace, channels), pollReaders);
+  // Readers' reports create no revision, so pollWhileVisible refreshes the list too.
+  return liveView(signal, load, (channels) => channelList(namespace, channels), pollWhileVisible);
 }
 
 /** @param {string} namespace @param {Summary[]} channels */

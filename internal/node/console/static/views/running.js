@@ -102,16 +102,17 @@ export async function affectedChannels(namespace, keys, signal) {
 /**
  * Shows `successMessage`, such as "Reverted revision 41", after a write, and names the channels that don't serve the
  * write yet. Pass `reason`, the user's message for the write, only for a revert or restore: a dialog may then
- * offer to withdraw, undo or start a rollout.
+ * offer to withdraw, undo or start a rollout. If the write repairs one channel, `origin` names it.
  * @param {string} namespace
  * @param {Change[]} changes
  * @param {string} successMessage
  * @param {string} [reason]
+ * @param {string} [origin]
  */
-export function announceWrite(namespace, changes, successMessage, reason) {
+export function announceWrite(namespace, changes, successMessage, reason, origin) {
   emit('change');
   toast(successMessage);
-  offerRolloutAction(namespace, changes, successMessage, reason)
+  offerRolloutAction(namespace, changes, successMessage, reason, origin)
     .catch(() => toast(`${successMessage}. Readers of a channel get it only in a rollout.`));
 }
 
@@ -127,8 +128,9 @@ export function announceWrite(namespace, changes, successMessage, reason) {
  * @param {Change[]} changes
  * @param {string} successMessage
  * @param {string} [reason]
+ * @param {string} [origin]
  */
-async function offerRolloutAction(namespace, changes, successMessage, reason) {
+async function offerRolloutAction(namespace, changes, successMessage, reason, origin) {
   const hashAtStart = location.hash;
   const { viewScope, channels } = await affectedChannels(namespace, changes.map(({ key }) => key),
     new AbortController().signal);
@@ -136,9 +138,11 @@ async function offerRolloutAction(namespace, changes, successMessage, reason) {
   if (behind.length === 0) return;
   const names = behind.map(({ channel }) => channel.name).join(', ');
   toast(`${successMessage}. Readers of channel ${names} don't have it yet.`);
-  if (reason === undefined) return;
+  // Another channel may run a good change of the restored keys, so only the repaired one gets an offer.
+  const offered = behind.find(({ channel }) => !origin || channel.name === origin);
+  if (reason === undefined || !offered) return;
 
-  const { channel, stableHasWrite } = behind[0];
+  const { channel, stableHasWrite } = offered;
   // An undo isn't offered for a held channel, which is one that has been told to serve no release at all.
   const canUndo = channel.rollout?.state === 'completed' && !channel.held;
   const undoDeliversWrite = !stableHasWrite && canUndo && await hasWrite(viewScope, channel, channel.previous, changes);

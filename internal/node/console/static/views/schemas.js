@@ -2,13 +2,14 @@
 import { fill, h } from '../lib/dom.js';
 import { childController, emit, sleep } from '../lib/events.js';
 import { count } from '../lib/format.js';
-import { Problem, connection } from '../lib/http.js';
+import { connection } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
 import { lineAt, nearestSpan, outline } from '../lib/outline.js';
 import { may } from '../lib/rights.js';
 import { link } from '../lib/route.js';
 import { listSchemas, readSchema, removeSchema, writeSchema } from '../lib/schemas.js';
+import { edits } from '../lib/tray.js';
 import { fromEditor, toEditor } from '../lib/value.js';
-import { setVisitState, visitState } from '../lib/visit.js';
 import { codeBlock } from '../ui/code.js';
 import { openDialog } from '../ui/dialog.js';
 import { CodeEditor } from '../ui/editor.js';
@@ -122,14 +123,13 @@ class SchemaEditor {
     const { namespace, path, signal } = context;
     this.base = base;
     this.saveButton = button(base ? 'Save schema' : 'Attach', () => this.save(), 'primary');
-    this.code = new CodeEditor('Schema', [linkButton('Cancel', link('schemas', namespace, path)), this.saveButton],
-      () => this.changed());
+    this.code = new CodeEditor('Schema', [button('Cancel', () => this.cancel()), this.saveButton], () => this.changed());
     this.code.type = 'application/json';
-    /**
-     * Prefer the draft that changed() saved, and then the stored schema. Revision 0 marks a new schema.
-     * @type {Schema}
-     */
-    const draft = visitState('schema') ?? base ?? { prefix: path, revision: 0, text: NEW_SCHEMA_TEXT };
+    this.address = link('schemas', namespace, path, base ? { edit: '1' } : { new: '1' });
+    /** What the editor shows without a draft. Revision 0 marks a new schema. @type {Schema} */
+    this.unchanged = base ?? { prefix: path, revision: 0, text: NEW_SCHEMA_TEXT };
+    const saved = edits.drafts.get(this.address);
+    const draft = saved ? { prefix: saved.key, revision: saved.base?.revision ?? 0, text: saved.text } : this.unchanged;
     this.revision = draft.revision;
     this.prefix.value = draft.prefix;
     this.prefix.readOnly = Boolean(base);
@@ -146,15 +146,28 @@ class SchemaEditor {
     };
   }
 
-  // Saves the draft and checks it with a dry run, once typing pauses.
+  // Leaves the editor. It asks first if that would lose typed text.
+  cancel() {
+    const run = () => {
+      edits.setDraft(this.address);
+      location.assign(link('schemas', this.context.namespace, this.context.path));
+    };
+    if (!edits.drafts.has(this.address)) run();
+    else openDialog('Discard your edit?', h('p', {}, 'No schema changes.'), { label: 'Discard', danger: true, run });
+  }
+
+  // Saves the draft, and checks it with a dry run once typing pauses.
   async changed() {
+    const { prefix: key, revision, text } = this.draft;
+    const type = 'application/json';
+    const isEdited = key !== this.unchanged.prefix || text !== this.unchanged.text;
+    edits.setDraft(this.address, isEdited ? { key, type, text, base: revision ? { key, type, revision } : null } : undefined);
     this.checking.abort();
     this.checking = childController(this.context.signal);
     const { signal } = this.checking;
     this.code.markCheckPending();
     await sleep(CHECK_DELAY_MS);
     if (signal.aborted) return;
-    setVisitState('schema', this.draft);
     const result = await writeSchema(this.context.namespace, this.draft, { dryRun: true, signal }).catch(Problem.from);
     if (signal.aborted) return;
     /** @type {Finding[]} */
@@ -164,13 +177,14 @@ class SchemaEditor {
     this.code.report(findings, !connection.stale && notice('ok', 'No stored key violates this schema.'));
   }
 
-  async save() {
+  /** @param {string} [force] the digest of a refusal that the user overrides */
+  async save(force) {
     if (this.saveButton.ariaDisabled) return;
     const { namespace, signal } = this.context;
     const { draft } = this;
     this.saveButton.ariaDisabled = 'true';
     this.checking.abort();
-    const result = await writeSchema(namespace, draft).catch(Problem.from);
+    const result = await writeSchema(namespace, draft, { force }).catch(Problem.from);
     this.saveButton.ariaDisabled = null;
     if (result instanceof Problem) {
       const title = result.outcome === 'unknown' ? 'The schema may have been saved' : 'Not saved';
@@ -178,6 +192,7 @@ class SchemaEditor {
         { tone: 'danger', title, message: 'This page keeps your text.' }, ...this.findingsOf(result)
       ]);
     }
+    edits.setDraft(this.address);
     emit('change');
     toast(result.length > 0 ? 'Schema saved with unknown keywords. Edit it to see them.' : 'Schema saved');
     if (!signal.aborted) {
@@ -186,7 +201,11 @@ class SchemaEditor {
   }
 
   /** Converts the error of a schema write to findings for the editor. @param {Problem} problem @returns {Finding[]} */
-  findingsOf({ status, title, message, violations, retryable }) {
+  findingsOf({ status, title, message, violations, retryable, harms, digest }) {
+    if (digest) {
+      const override = button('Save anyway', () => this.save(digest), 'danger');
+      return harms.map((harm, i) => ({ tone: 'danger', title, message: [harm.message, ' ', i === 0 && override] }));
+    }
     const { namespace } = this.context;
     const { text } = this.code;
     // 412 means that the stored schema is no longer at the revision that the edit started from.

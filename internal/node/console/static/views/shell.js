@@ -2,14 +2,14 @@
 import { cluster, thisCluster } from '../lib/cluster.js';
 import { token } from '../lib/credential.js';
 import { byID, fill, h, refill } from '../lib/dom.js';
-import { drafts } from '../lib/drafts.js';
+import { namespaceAt } from '../lib/edit-store.js';
 import { on } from '../lib/events.js';
 import { count } from '../lib/format.js';
 import { summarize } from '../lib/health.js';
 import { connection } from '../lib/http.js';
 import { link } from '../lib/route.js';
-import { session } from '../lib/session.js';
-import { trayItems } from '../lib/tray.js';
+import { session, tokenHasEnded } from '../lib/session.js';
+import { edits } from '../lib/tray.js';
 import { copyButtons } from '../ui/copy.js';
 import { openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
@@ -55,7 +55,7 @@ export function startShell() {
   update();
   byID('skip').addEventListener('click', focusContent);
   // Make the browser ask before it closes a tab with unpublished work.
-  addEventListener('beforeunload', (event) => (drafts.size > 0 || trayItems().length > 0) && event.preventDefault());
+  addEventListener('beforeunload', (event) => edits.size > 0 && event.preventDefault());
   // Give the style sheets the banner's height, as the variable --banner.
   new ResizeObserver(() =>
     document.documentElement.style.setProperty('--banner', `${byID('banner').offsetHeight}px`)).observe(byID('banner'));
@@ -81,7 +81,7 @@ function startSearch() {
   search.addEventListener('input', () => {
     clearTimeout(timer);
     timer = setTimeout(() => {
-      const { value } = search;
+      const value = search.value.trim();
       const address = session.namespace
         ? link('keys', session.namespace, '', value ? { search: value } : {})
         : `#/${value && `search?${new URLSearchParams({ search: value })}`}`;
@@ -127,7 +127,8 @@ function redraw(element, state, draw) {
 /** Redraws the pending changes, the health, the identity and the banner. */
 function update() {
   const { caller, problem } = session;
-  const changes = trayItems().length;
+  const changes = edits.items().length;
+  const { drafts } = edits;
   review.hidden = changes === 0;
   unsaved.hidden = drafts.size === 0;
   setLabel(review, `Review ${count(changes, 'change')}`);
@@ -162,11 +163,11 @@ function banner() {
     h('a', { href: '#/cluster' }, 'See the members'));
 }
 
-// Lists the unsaved edits. Each is stored under its editor's address, #/edit/NAMESPACE/KEY.
+// Lists the unsaved edits. Each is stored under its editor's address.
 function showDrafts() {
-  const dialog = openDialog('Unsaved edits', [...drafts].map(([address, draft]) => h('div', { class: 'row spread' },
+  const dialog = openDialog('Unsaved edits', [...edits.drafts].map(([address, draft]) => h('div', { class: 'row spread' },
     h('p', {},
       h('a', { href: address, class: 'mono', onclick: () => dialog.close() },
-        `${address.split('/')[2]}/`, bidiText(draft.key))),
-    copyButtons(draft))));
+        `${namespaceAt(address)}/`, bidiText(draft.key)), address.startsWith('#/schemas/') && ' (schema)'),
+    !tokenHasEnded() && copyButtons(draft))));
 }

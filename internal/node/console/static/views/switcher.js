@@ -1,6 +1,6 @@
 // The top bar's namespace switcher. Switching stays on the same kind of page, such as History.
 import { fill, h } from '../lib/dom.js';
-import { Problem } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
 import { findNamespaces, listNamespaces } from '../lib/namespaces.js';
 import { link } from '../lib/route.js';
 import { icon } from '../ui/icons.js';

@@ -1,8 +1,8 @@
 // One pending change in the tray: its checkbox, its diff, its findings, and the buttons that resolve a conflict.
-import { merge } from '../lib/diff.js';
 import { h, refill } from '../lib/dom.js';
+import { mergedText } from '../lib/edit-store.js';
 import { link } from '../lib/route.js';
-import { hasSensitiveValue, setTicked, stage, unstage } from '../lib/tray.js';
+import { edits } from '../lib/tray.js';
 import { isText } from '../lib/value.js';
 import { changeCard } from '../ui/change.js';
 import { icon } from '../ui/icons.js';
@@ -10,7 +10,7 @@ import { ownerNotice, ownerOf } from '../ui/owner.js';
 import { author, bidiText, button, notice } from '../ui/parts.js';
 /** @import {Finding} from '../lib/publish.js' */
 /** @import {Entry} from '../lib/store.js' */
-/** @import {Item} from '../lib/tray.js' */
+/** @import {Item} from '../lib/edit-store.js' */
 
 // The tray holds unpublished changes. An item's `base` is the stored entry that the change started from. A finding is
 // an error or warning from the node's check of the change.
@@ -18,26 +18,27 @@ import { author, bidiText, button, notice } from '../ui/parts.js';
 /** @type {Record<string, string>} */
 const TITLES = {
   syntax: 'Invalid syntax', schema: 'Schema violation', render: 'This breaks a render', unchecked: 'Not fully checked',
-  field: 'Check this change'
+  field: 'Check this change', harm: 'This would harm readers',
 };
 
 /**
  * Returns an item's card, and a function that shows check results on it.
  * @param {Item} item
  * @param {() => void} closeDrawer closes the drawer
+ * @param {boolean} showsValues false if the user may no longer read the key
  */
-export function itemCard(item, closeDrawer) {
+export function itemCard(item, closeDrawer, showsValues) {
   const { namespace, key, base, value, kind, note, skipped } = item;
   // A reload drops a value that may be sensitive. A deletion has null instead.
   const valueWasDropped = value === undefined;
   const box = h('input', { type: 'checkbox', checked: !skipped && !valueWasDropped, disabled: valueWasDropped });
-  box.addEventListener('change', () => setTicked([item], () => box.checked));
+  box.addEventListener('change', () => edits.setTicked([item], () => box.checked));
   const title = h('span', { class: 'row' }, h('label', { class: 'tick' }, box, h('code', {}, bidiText(key))),
     (note || !['edit', 'delete'].includes(kind)) && h('span', { class: 'muted small' }, kind, note && ' ', note));
-  const element = valueWasDropped
+  const element = valueWasDropped || !showsValues
     ? h('div', { class: 'card change' }, h('div', { class: 'card-head row spread' }, title))
     : changeCard({ namespace, key, before: base, after: value }, title,
-      { labels: ['Stored', 'After publishing'], sensitive: hasSensitiveValue(item) });
+      { labels: ['Stored', 'After publishing'], sensitive: edits.hasSensitiveValue(item) });
   const notes = h('div', { class: 'stack tight notes' });
   const cardHead = element.children[0];
   const editable = valueWasDropped || (value && isText(value));
@@ -46,7 +47,7 @@ export function itemCard(item, closeDrawer) {
       'class': 'button quiet', 'href': link('edit', namespace, key), 'aria-label': `Edit ${key}`, 'onclick': closeDrawer
     }, icon('edit')),
     h('button', {
-      'type': 'button', 'class': 'quiet', 'aria-label': `Discard ${key}`, 'onclick': () => unstage(namespace, key)
+      'type': 'button', 'class': 'quiet', 'aria-label': `Discard ${key}`, 'onclick': () => edits.discard([item])
     }, icon('trash'))));
   cardHead.after(notes);
 
@@ -58,6 +59,7 @@ export function itemCard(item, closeDrawer) {
    * @param {Entry | null | undefined} theirs the current entry, if it isn't the item's base
    */
   function annotate(findings, theirs) {
+    box.checked = !item.skipped && !valueWasDropped;
     element.classList.toggle('skipped', !box.checked);
     const state = JSON.stringify([findings, theirs === undefined, theirs?.revision]);
     if (state === drawnState) return;
@@ -67,6 +69,7 @@ export function itemCard(item, closeDrawer) {
     const configSet = owner?.configSet ?? ownerOf(base);
     const otherFindings = findings.filter((finding) => !['owner', 'conflict'].includes(finding.kind));
     refill(notes,
+      !showsValues && notice('warn', 'You may no longer read this key'),
       valueWasDropped && notice('warn', 'The reload dropped this value',
         h('p', {}, 'The browser never stores a value that may be sensitive. Enter it again.')),
       // `overwrites` marks a revert that would also undo a later change. `refusal` says why they can't be separated.
@@ -88,22 +91,18 @@ function findingNotice({ kind, severity, line, message }) {
 
 /** Shows a conflicting write, and the choices that resolve it. @param {Item} item @param {Entry | null} theirs */
 function conflict(item, theirs) {
-  const { namespace, key, base, value = null } = item;
+  const { namespace, key, base, value } = item;
   // Repeat a revert or promotion instead of merging it. Both match list items by identity, which a line merge can't
   // do.
-  const repeatable = item.kind === 'revert' || item.kind === 'promotion';
-  const mergeable = !repeatable && base && theirs && value && [base, theirs, value].every(isText)
-    && theirs.type === base.type;
-  // The three-way merge of both changes, or undefined if they can't be merged.
-  const text = mergeable ? merge(base.text ?? '', value.text ?? '', theirs.text ?? '') : undefined;
+  const repeatable = Boolean(item.reverts) || item.kind === 'promotion';
+  const text = repeatable ? undefined : mergedText(base, value, theirs);
   return h('section', { 'class': 'stack tight', 'aria-label': `Conflict in ${key}` },
     notice('danger', `Someone else ${theirs ? 'wrote' : 'deleted'} this key first`,
-      repeatable && h('p', {}, `To get both changes, keep their version and repeat the ${item.kind}.`),
+      repeatable && h('p', {}, `To get both changes, keep their version and repeat the ${item.reverts ? 'revert' : item.kind}.`),
       h('div', { class: 'row' },
-        value && text !== undefined && button('Merge both',
-          () => stage({ ...item, base: theirs, value: { type: value.type, text }, source: undefined })),
-        button('Keep my version', () => stage({ ...item, base: theirs, value })),
-        button('Keep their version', () => unstage(namespace, key)))),
+        text !== undefined && button('Merge both', () => edits.rebase(item, theirs, text)),
+        button('Keep my version', () => edits.rebase(item, theirs)),
+        button('Keep their version', () => edits.discard([item])))),
     changeCard({ namespace, key, before: base, after: theirs },
       h('strong', {}, theirs?.by ? ['Change by ', author(theirs.by)] : 'Their change')));
 }

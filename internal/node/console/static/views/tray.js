@@ -2,11 +2,14 @@
 import { fill, h, refill } from '../lib/dom.js';
 import { childController, on } from '../lib/events.js';
 import { count } from '../lib/format.js';
-import { Problem } from '../lib/http.js';
-import { checkItems, publishItems } from '../lib/publish.js';
-import { readStorage, writeStorage } from '../lib/storage.js';
+import { get } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
+import { checkItems, isHarm, publishItems } from '../lib/publish.js';
+import { may } from '../lib/rights.js';
+import { session, tokenHasEnded } from '../lib/session.js';
 import { readKeys } from '../lib/store.js';
-import { reloadLosesValues, restoreContents, setTicked, trayItems, unstage } from '../lib/tray.js';
+import { storedValue } from '../lib/transaction.js';
+import { edits, restoreContents, settledCaller } from '../lib/tray.js';
 import { sameEntry, sameValue } from '../lib/value.js';
 import { clusterLine, openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
@@ -15,11 +18,12 @@ import { signIn } from '../ui/signin.js';
 import { channelLink } from './rollout-summary.js';
 import { affectedChannels, announceWrite } from './running.js';
 import { itemCard } from './tray-item.js';
+import { environmentPreviews } from './tray-preview.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Finding} from '../lib/publish.js' */
 /** @import {Entry} from '../lib/store.js' */
-/** @import {Item} from '../lib/tray.js' */
-/** @import {Review} from '../ui/tray.js' */
+/** @import {Item} from '../lib/edit-store.js' */
+/** @import {Caller} from '../lib/rights.js' */
 
 /**
  * The result of a check. `theirs` has the current entry of each key with a conflict. The readers of `channels` get
@@ -28,16 +32,10 @@ import { itemCard } from './tray-item.js';
  *   channels: Channel[]}} CheckResult
  */
 
-/**
- * Opens the drawer for a namespace, or for another one if this one has no changes. `only` lists the keys to tick.
- * @param {string} namespace
- * @param {Review} review
- */
-export function showTray(namespace, { message, only }) {
-  const openedNamespace = trayItems(namespace)[0]?.namespace ?? trayItems()[0]?.namespace;
-  if (!openedNamespace || document.querySelector('dialog.drawer')) return;
-  if (only) setTicked(trayItems(openedNamespace), ({ key }) => only.includes(key));
-  new Drawer(openedNamespace).open(message);
+/** Opens the drawer for a namespace, or for another one if this one has no changes. @param {string} namespace */
+export function showTray(namespace) {
+  const [first] = [...edits.items(namespace), ...edits.items()];
+  if (first && !document.querySelector('dialog.drawer')) new Drawer(first.namespace).open();
 }
 
 class Drawer {
@@ -51,14 +49,17 @@ class Drawer {
   checkResult;
   /** The items that are being published, if any. @type {Item[] | undefined} */
   publishing;
-  // The user's earlier message, which a revert or restore replaced. It is restored after publishing.
-  previousMessage = '';
+  /** The user's permissions in the namespace, once they are known. @type {Caller | undefined} */
+  caller;
+  /** What each environment gets from the ticked items, once they are checked. @type {HTMLElement | undefined} */
+  previews;
   namespaces = h('div', { class: 'row' });
   list = h('div', { class: 'stack drawer-body' });
   status = h('div', { role: 'status', class: 'stack tight' });
+  /** @type {HTMLInputElement} */
   message = h('input', {
     placeholder: 'Why are you making this change?', maxlength: 250, autocomplete: 'off', autofocus: true,
-    oninput: () => this.saveMessage()
+    oninput: () => edits.setMessage(this.namespace, this.message.value)
   });
   summary = h('span', { class: 'muted small' });
   /**
@@ -84,29 +85,26 @@ class Drawer {
         h('div', { class: 'row' }, this.summary, button('Discard all', () => this.discard(), 'quiet'), this.confirm)));
   }
 
-  /**
-   * Shows the drawer. A revert or restore passes its own `message`, which replaces the saved one.
-   * @param {string} [message]
-   */
-  open(message) {
+  open() {
     const { signal } = this.lifetime;
-    const savedMessage = readStorage(`message.${this.namespace}`) ?? '';
-    this.message.value = message ?? savedMessage;
-    // Unticked items stay in the tray, and will need the saved message later. Items with `overwrites` don't count:
-    // they are parts of a revert that start unticked because they would undo a later change.
-    if (message && trayItems(this.namespace).some(({ skipped, overwrites }) => skipped && !overwrites)) {
-      this.previousMessage = savedMessage;
-    }
-    this.saveMessage();
     // Redraw when the tray changes. But it also notifies when it merely learns that a key is sensitive, and update
     // would then cancel a Publish of the same items.
     on('tray', () => {
       if (!this.isPublishingTicked()) this.update();
     }, signal);
-    on('token', () => this.update(), signal);
+    let seen = this.sessionState;
+    const followSession = () => {
+      const previous = seen;
+      seen = this.sessionState;
+      if (previous.isCovered !== seen.isCovered) this.update();
+      if (!seen.isCovered && (previous.isCovered || previous.revision !== seen.revision)) this.followRights();
+    };
+    on('token', followSession, signal);
+    on('session', followSession, signal);
     addEventListener('hashchange', () => this.close(), { signal });
     document.body.append(this.dialog);
     this.dialog.showModal();
+    this.followRights();
     this.update();
   }
 
@@ -116,13 +114,34 @@ class Drawer {
     this.dialog.remove();
   }
 
-  saveMessage() {
-    writeStorage(`message.${this.namespace}`, this.message.value);
+  // The drawer shows no value while the token has ended, or while a new one is being checked.
+  get sessionState() {
+    return { isCovered: tokenHasEnded() || !settledCaller(), revision: session.revision };
   }
 
-  // The items to publish: those whose checkbox is ticked, and whose value no reload has dropped.
+  // Hides the values that the user may no longer read, or that have become sensitive.
+  async followRights() {
+    const { namespace } = this;
+    const caller = await get('whoami', { namespace }).catch(() => this.caller);
+    const readable = () => edits.items(namespace).filter((item) => item.base && this.mayRead(item));
+    const before = readable().length;
+    this.caller = caller;
+    if (readable().length !== before) {
+      this.cards = new WeakMap();
+      this.previews = undefined;
+      this.draw();
+    }
+    // The reply's headers name the sensitive prefixes.
+    await readKeys(namespace, readable().map(({ key }) => key), false).catch(() => {});
+  }
+
+  /** @param {Item} item */
+  mayRead({ key, base }) {
+    return !base || !this.caller || may(this.caller, 'read', key);
+  }
+
   get ticked() {
-    return trayItems(this.namespace).filter(({ skipped, value }) => !skipped && value !== undefined);
+    return edits.ticked(this.namespace);
   }
 
   // Reports whether exactly the ticked items are being published.
@@ -133,20 +152,21 @@ class Drawer {
 
   // Redraws and rechecks the items. It closes the drawer if none is left.
   async update() {
-    const items = trayItems(this.namespace);
-    if (items.length === 0) {
-      writeStorage(`message.${this.namespace}`, '');
-      return this.close();
-    }
-    const names = [...new Set(trayItems().map(({ namespace }) => namespace))];
+    const items = edits.items(this.namespace);
+    if (items.length === 0 && !this.sessionState.isCovered) return this.close();
+    const message = edits.message(this.namespace);
+    if (this.message.value !== message) this.message.value = message;
+    const names = [...new Set(edits.items().map(({ namespace }) => namespace))];
     refill(this.namespaces, names.map((name) => h('button', {
       'type': 'button', 'class': 'chip', 'aria-pressed': String(name === this.namespace),
       'onclick': () => this.switchTo(name),
-    }, `${name} · ${trayItems(name).length}`)));
+    }, `${name} · ${edits.items(name).length}`)));
     this.checking.abort();
     this.checking = childController(this.lifetime.signal);
     const { signal } = this.checking;
     this.checkResult = undefined;
+    this.previews = undefined;
+    if (this.sessionState.isCovered) return this.draw();
     // A stripped item was saved without its possibly sensitive contents, so fetch them again.
     for (const item of items.filter(({ stripped }) => stripped)) {
       // Stop only for an error that a retry or a sign-in can fix. Others, such as a pruned version, affect just one
@@ -164,7 +184,7 @@ class Drawer {
   /** @param {string} name */
   switchTo(name) {
     this.close();
-    showTray(name, {});
+    showTray(name);
   }
 
   /**
@@ -175,52 +195,62 @@ class Drawer {
   async check(signal) {
     const { ticked } = this;
     if (ticked.length === 0) return;
-    const [{ accepted, findings = [] }, { channels }] = await Promise.all([
+    const [{ accepted, findings = [] }, { viewScope, channels }] = await Promise.all([
       checkItems(ticked, signal),
-      affectedChannels(this.namespace, ticked.map(({ key }) => key), signal).catch(() => ({ channels: [] })),
+      affectedChannels(this.namespace, ticked.map(({ key }) => key), signal)
+        .catch(() => ({ viewScope: undefined, channels: [] })),
     ]);
     const theirs = await readConflicts(this.namespace, ticked, findings);
     if (signal.aborted) return;
     // An earlier attempt may have been applied without a reply.
-    const alreadyStored = ticked.filter(({ key, value }) => theirs.has(key) && sameValue(theirs.get(key), value));
+    const alreadyStored = ticked.filter((item) => theirs.has(item.key) && sameValue(theirs.get(item.key), storedValue(item)));
     if (alreadyStored.length > 0) {
       toast(`The store already has ${count(alreadyStored.length, 'change')} of the tray`);
-      unstage(this.namespace, ...alreadyStored.map(({ key }) => key));
+      edits.markPublished(alreadyStored, ({ key }) => theirs.get(key)?.revision ?? 0);
       return;
     }
     this.checkResult = { accepted: accepted && theirs.size === 0, findings, theirs, channels };
+    this.previews ??= viewScope && environmentPreviews(viewScope, ticked, channels);
     this.draw();
     this.list.querySelector('.notice.danger')?.scrollIntoView({ block: 'nearest' });
   }
 
   draw() {
+    if (this.sessionState.isCovered) {
+      fill(this.list, h('p', { class: 'muted' }, 'The tray keeps your changes, and shows them once you are signed in.'));
+      fill(this.status, button('Sign in', signIn));
+      this.confirm.ariaDisabled = 'true';
+      this.cards = new WeakMap(); // They may have revealed values.
+      return;
+    }
     this.drawCards();
     this.drawFooter();
   }
 
   drawCards() {
     const { checkResult } = this;
-    const elements = trayItems(this.namespace).map((item) => {
-      const card = this.cards.get(item) ?? itemCard(item, () => this.close());
+    /** @type {HTMLElement[]} */
+    const elements = edits.items(this.namespace).map((item) => {
+      const card = this.cards.get(item) ?? itemCard(item, () => this.close(), this.mayRead(item));
       this.cards.set(item, card);
       card.annotate(checkResult?.findings.filter(({ key }) => key === item.key) ?? [],
         checkResult?.theirs.get(item.key));
       return card.element;
     });
-    // Refilling the list drops the keyboard focus, so do it only if the cards have changed.
-    const shown = this.list.children;
-    if (elements.length !== shown.length || elements.some((element, i) => element !== shown[i])) {
-      const focused = this.list.contains(document.activeElement);
-      fill(this.list, elements);
-      if (focused) this.message.focus();
+    if (this.previews) elements.push(this.previews);
+    // Moving a card drops its keyboard focus, so only add and remove.
+    const hadFocus = this.list.contains(document.activeElement);
+    for (const old of [...this.list.children]) if (!elements.some((element) => element === old)) old.remove();
+    for (const [i, element] of elements.entries()) {
+      if (element !== this.list.children[i]) this.list.insertBefore(element, this.list.children[i]);
     }
+    if (hadFocus && !this.list.contains(document.activeElement)) this.message.focus();
   }
 
   // Draws the check's result and the Publish button.
   drawFooter() {
     const { checkResult, ticked } = this;
-    // `accepted` means that the store would take the write. It can be true despite errors that affect only readers,
-    // and the user may then publish anyway.
+    // `accepted` can be true despite errors that affect only readers, and the user may then publish anyway.
     const hasErrors = checkResult?.findings.some(isError);
     const mayOverride = Boolean(hasErrors && checkResult?.accepted);
     fill(this.summary, `${count(ticked.length, 'key')} in one revision`);
@@ -232,7 +262,7 @@ class Drawer {
     fill(this.status,
       ticked.length === 0 ? h('p', { class: 'muted' }, 'Tick the keys to publish.') : checkSummary(checkResult),
       checkResult?.channels.map((channel) => channelNotice(this.namespace, channel)),
-      reloadLosesValues() && h('p', { class: 'muted small' },
+      edits.reloadLosesValues && h('p', { class: 'muted small' },
         'A reload drops values that are sensitive, or too large for the browser to store.'));
   }
 
@@ -281,10 +311,10 @@ class Drawer {
     if (!despiteErrors && findings.some(isError)) return;
 
     fill(this.status, h('p', { class: 'muted' }, 'Publishing…'));
-    const result = await publishItems(ticked, this.message.value).catch(Problem.from);
+    const result = await publishItems(ticked, this.message.value, findings.some(isHarm)).catch(Problem.from);
     if (result instanceof Problem) {
-      // 412 means that a key has changed since the check. A new check shows the conflict.
-      if (result.status === 412) this.update();
+      // A key has changed since the check. A new check shows the conflict or the harm.
+      if (result.status === 412 || result.code === 'harmful_change') this.update();
       else {
         this.fail(result, result.outcome === 'unknown'
           ? 'The write may have been applied. Publishing again is safe.'
@@ -298,22 +328,19 @@ class Drawer {
   /** Closes the drawer, and removes the published items. @param {Item[]} published @param {number} revision */
   finishPublishing(published, revision) {
     this.close();
-    writeStorage(`message.${this.namespace}`, this.previousMessage);
-    // The user may have closed the drawer and changed a key again in the meantime.
-    const unchanged = trayItems(this.namespace).filter((item) => published.includes(item));
-    unstage(this.namespace, ...unchanged.map(({ key }) => key));
+    edits.markPublished(published, () => revision);
     // When given a reason, announceWrite may offer a rollout action that gets the rollback to a channel's readers.
-    const isRollback = published.some(({ kind }) => kind === 'revert' || kind === 'restore');
+    const isRollback = published.some(({ messages }) => messages);
     const reason = isRollback ? this.message.value : undefined;
     const changes = published.map(({ key, base }) => ({ key, before: base }));
     const successMessage = `Published ${count(published.length, 'key')} as revision ${revision}`;
-    announceWrite(this.namespace, changes, successMessage, reason);
+    announceWrite(this.namespace, changes, successMessage, reason, published[0].origin);
   }
 
   discard() {
-    const keys = trayItems(this.namespace).map(({ key }) => key);
-    openDialog(`Discard ${count(keys.length, 'change')}?`, h('p', {}, 'The stored values stay as they are.'),
-      { label: 'Discard', danger: true, run: () => unstage(this.namespace, ...keys) });
+    const items = edits.items(this.namespace);
+    openDialog(`Discard ${count(items.length, 'change')}?`, h('p', {}, 'The stored values stay as they are.'),
+      { label: 'Discard', danger: true, run: () => edits.discard(items) });
   }
 }
 
@@ -365,7 +392,7 @@ function verdictOf({ accepted, findings }) {
   if (errors > 0) {
     return {
       tone: 'danger',
-      text: `${count(errors, 'error')}. The store would accept this, but readers may fail. Only the button publishes it.`
+      text: `${count(errors, 'error')}. Readers may fail with this. Only the button publishes it.`
     };
   }
   if (findings.length > 0) return { tone: 'warn', text: `${count(findings.length, 'warning')}. See the marked keys.` };

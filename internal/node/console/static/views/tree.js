@@ -35,7 +35,7 @@ export function keyTree(namespace, readable, signal) {
       },
       id: (path) => path,
       row: (path, rowLifetime) => node(path, path.slice(prefix.length).replace(/\/$/, ''), rowLifetime),
-      empty: h('p', { class: 'padded muted small' }, 'No keys'),
+      empty: h('p', { class: 'padded muted small' }, readable.length > 0 ? 'No keys' : 'No access'),
     });
   }
 

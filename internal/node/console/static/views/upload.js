@@ -1,16 +1,16 @@
 // Stages uploaded files, byte for byte, in the tray of pending changes.
 import { h } from '../lib/dom.js';
 import { size } from '../lib/format.js';
-import { Problem } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
 import { isPrefix } from '../lib/route.js';
 import { readKey } from '../lib/store.js';
-import { stage, staged } from '../lib/tray.js';
+import { edits } from '../lib/tray.js';
 import { typeFor, valueFrom } from '../lib/value.js';
 import { openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
 import { button, problemNotice, toast } from '../ui/parts.js';
-import { openTray } from '../ui/tray.js';
-/** @import {Proposal} from '../lib/tray.js' */
+import { openTray, stageOrAsk } from '../ui/tray.js';
+/** @import {Proposal} from '../lib/edit-store.js' */
 
 const MAX_VALUE_BYTES = 2 << 20;
 
@@ -31,9 +31,9 @@ export function uploadButton(namespace, path) {
       for (const file of files) {
         proposals.push(await proposalForFile(namespace, isPrefix(path) ? path + file.name : path, file));
       }
-      stage(...proposals);
-      // stage drops a change that equals the stored value, so the tray may have none of the files.
-      if (proposals.some(({ key }) => staged(namespace, key))) openTray(namespace);
+      if (!await stageOrAsk(proposals)) return;
+      // The tray drops a change that equals the stored value, so it may have none of the files.
+      if (proposals.some(({ key }) => edits.item(namespace, key))) openTray(namespace);
       else toast('The store already has the same content');
     } catch (error) {
       openDialog('Nothing was added', problemNotice(Problem.from(error)));

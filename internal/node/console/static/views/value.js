@@ -1,13 +1,12 @@
 // The page of one key: its value, its author, its latest change and any pending change.
 import { h, refill } from '../lib/dom.js';
-import { drafts } from '../lib/drafts.js';
 import { on } from '../lib/events.js';
 import { size } from '../lib/format.js';
-import { Problem } from '../lib/http.js';
+import { Problem } from '../lib/problem.js';
 import { may } from '../lib/rights.js';
 import { currentRoute, link } from '../lib/route.js';
 import { peekKey, readChange, revealEntry } from '../lib/store.js';
-import { hasSensitiveValue, stage, staged, unstage } from '../lib/tray.js';
+import { edits } from '../lib/tray.js';
 import { bytesOf, encodingLabels, isText } from '../lib/value.js';
 import { changeCard } from '../ui/change.js';
 import { codeBlock } from '../ui/code.js';
@@ -19,7 +18,7 @@ import { ownerNotice, ownerOf } from '../ui/owner.js';
 import {
   avatar, badge, bidiText, button, byline, emptyState, linkButton, noAccess, permissionBadge, toast
 } from '../ui/parts.js';
-import { openTray } from '../ui/tray.js';
+import { openTray, stageOrAsk } from '../ui/tray.js';
 import { revertButton } from './revert.js';
 import { servedValueDiffs } from './running.js';
 import { uploadButton } from './upload.js';
@@ -93,14 +92,15 @@ export function valueCard(entry, line) {
 function pendingChange({ namespace, path: key, signal }) {
   const element = h('div');
   function draw() {
-    const item = staged(namespace, key);
+    const item = edits.item(namespace, key);
     const title = h('span', { class: 'row' }, h('strong', {}, 'Not published yet'),
-      button('Review', () => openTray(namespace), 'quiet'), button('Discard', () => unstage(namespace, key), 'quiet'));
+      button('Review', () => openTray(namespace), 'quiet'),
+      item && button('Discard', () => edits.discard([item]), 'quiet'));
     // The browser doesn't store contents that may be sensitive. After a reload, such a change has no diff to show.
     refill(element, item && (item.stripped || item.value === undefined
       ? h('div', { class: 'card card-head' }, title)
       : changeCard({ key, before: item.base, after: item.value }, title,
-        { labels: ['Stored', 'After publishing'], sensitive: hasSensitiveValue(item) })));
+        { labels: ['Stored', 'After publishing'], sensitive: edits.hasSensitiveValue(item) })));
     element.firstElementChild?.classList.add('pending');
   }
   on('tray', draw, signal);
@@ -115,11 +115,11 @@ function pendingChange({ namespace, path: key, signal }) {
  */
 function writeActions({ namespace, path: key }, entry) {
   const editor = link('edit', namespace, key);
-  const label = (drafts.has(editor) && 'Resume editing') || (entry ? 'Edit' : 'Create');
+  const label = (edits.drafts.has(editor) && 'Resume editing') || (entry ? 'Edit' : 'Create');
   async function remove() {
     try {
-      stage({ namespace, key, base: await revealEntry(namespace, key, entry), value: null, kind: 'delete' });
-      openTray(namespace);
+      const base = await revealEntry(namespace, key, entry);
+      if (await stageOrAsk([{ namespace, key, base, value: null, kind: 'delete' }])) openTray(namespace);
     } catch (error) {
       toast(Problem.from(error).message);
     }

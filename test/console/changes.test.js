@@ -94,7 +94,7 @@ test('the tray survives a reload, shows findings and conflicts, and publishes on
   await commit(cluster, 'tray', { raced: 'theirs' });
   await page.reload();
   await click(page, 'Review 4 changes');
-  for (const text of ['ConfigSet tray/app manages this key', 'Someone else wrote this key first', 'theirs', 'Invalid syntax in line 1']) await see(tray(page), text);
+  for (const text of ['ConfigSet tray/app manages this key', 'Someone else wrote this key first', 'theirs', 'This would harm readers in line 1']) await see(tray(page), text);
   await checkAccessible(page);
   await click(page, 'Keep my version');
   await see(tray(page), 'Schema violation');

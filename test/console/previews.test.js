@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { checkAccessible, launch, open } from './harness/browser.js';
-import { startCluster } from './harness/cluster.js';
+import { startCluster, until } from './harness/cluster.js';
 import { User } from './harness/command.js';
 import { commit, entry, put, send } from './harness/data.js';
-import { click, control, go, openTray, publish, see, seeNo, tray } from './harness/page.js';
+import { click, control, editor, go, openTray, publish, see, seeNo, tray } from './harness/page.js';
 
 const browser = await launch();
 const cluster = await startCluster();
@@ -40,7 +40,7 @@ test('each cell has what its readers get, and Promote changes one field', async 
     'prod/db/host': 'db.prod', 'base/queue/size': '5', 'staging/app.yaml': 'cache:\n  ttl: 60\n',
     'base/app.yaml': 'mode: 0644\nlimit: .inf\ncache:\n  host: redis\n  ttl: 5\n',
   });
-  await cluster.request('PUT', '/v1/kv/cells/prod/app.yaml', { body: 'cache:\n', type: 'application/yaml', headers: { 'Conclave-Force': 'true' } });
+  await put(cluster, 'cells/prod/app.yaml', 'cache:\n', 'application/yaml');
   const page = await visit(t, '#/environments/cells/');
   assert.deepEqual(await row(page, 'host'), ['localhost', 'localhost (inherited)', 'db.prod']);
   assert.deepEqual(await row(page, 'db/host'), ['localhost', 'localhost (inherited)', 'db.prod']);
@@ -123,6 +123,37 @@ test('a start holds only for the state that its dialog showed, and a repeated un
   await click(page, 'Restore prod/');
   await click(page, 'Restore');
   await seeNo(page, 'This brings back changes');
+});
+
+test('a harmful write, start or schema is refused, until its second button overrides that', async (t) => {
+  await deploy('harm', { 'base/app.yaml': 'db:\n  host: a\n', 'staging/a': 'x', 'prod/app.yaml': 'db:\n  host: b\n' });
+  const page = await visit(t, '#/edit/harm/prod/app.yaml');
+  await editor(page).fill('db:\n');
+  await click(page, 'Review');
+  await see(tray(page), 'This would harm readers');
+  await page.getByLabel('Message').fill('no database');
+  await page.keyboard.press('Enter');
+  await click(tray(page), 'Publish anyway');
+  await tray(page).waitFor({ state: 'detached' });
+  assert.equal((await read('revisions/harm')).revisions[0].reason, '[forced] no database');
+
+  await commit(cluster, 'harm', { 'staging/a': null });
+  await go(page, '#/rollouts/harm/?channel=staging');
+  await click(page, 'Start rollout');
+  await click(page, 'Start');
+  await see(dialog(page), 'The change would harm readers');
+  await checkAccessible(page);
+  assert.equal((await read('channels/harm/staging')).rollout?.state === 'running', false);
+  await click(page, 'Start anyway');
+  await dialog(page).waitFor({ state: 'detached' });
+  assert.match((await read('channels/harm/staging')).rollout.message, /^\[forced\]/);
+
+  await send(cluster, 'PUT', '/v1/schemas/harm/other/', { type: 'object' });
+  await go(page, '#/schemas/harm/other/?edit=1');
+  await page.getByRole('textbox', { name: 'Schema', exact: true }).fill('{"requierd": ["a"]}');
+  await click(page, 'Save schema');
+  await click(page, 'Save anyway');
+  await until('the schema is stored', async () => JSON.stringify(await read('schemas/harm/other/')).includes('requierd'));
 });
 
 test("restoring a shared layer names the other channel, and leaves that channel's rollout alone", async (t) => {

@@ -21,17 +21,18 @@ async function visit(t, hash, token = cluster.adminToken) {
   return page;
 }
 
-test('a folder that becomes sensitive is masked in an open list, diff, editor and feed', async (t) => {
+test('a folder that becomes sensitive is masked in an open list, diff, editor, feed and search', async (t) => {
   await put(cluster, 'vault/db/password', 'hunter1');
   const revision = await put(cluster, 'vault/db/password', 'hunter2');
   const pages = [await visit(t, '#/keys/vault/')];
-  for (const hash of [`#/history/vault/?revision=${revision}`, '#/?namespace=vault']) {
+  for (const hash of [`#/history/vault/?revision=${revision}`, '#/?namespace=vault', '#/search?search=unte']) {
     pages.push(await newTab(pages[0]));
     await go(pages.at(-1), hash);
   }
   for (const page of pages) await see(page, 'hunter2');
   await send(cluster, 'PUT', '/v1/access/vault', { sensitive: ['db/'] });
   for (const page of pages) await seeNo(page, 'hunter');
+  await seeNo(pages.at(-1), '</mark>');
 
   const [list, other] = pages;
   await click(list, 'Reveal db/password');

@@ -159,8 +159,8 @@ test('a developer who may write only staging/ changes, rolls out, withdraws and 
   await enforce(cluster, 'team', { who: ['token:dev'], may: ['read'], keys: ['base/'] }, { who: ['token:dev'], may: ['read', 'write'], keys: ['staging/'] });
   const prod = await read('channels/team/prod');
   const { stable } = await read('channels/team/staging');
-  // A refused request would fail the test.
-  const page = await open(t, browser, `${cluster.url}/console/#token=${token}`);
+  // A request without permission would fail the test.
+  const page = await open(t, browser, `${cluster.url}/console/#token=${token}`, { failedRequests: /422/ });
   await see(page, 'dev');
   await go(page, '#/keys/team/staging/wallets');
   await click(page, 'Edit');
@@ -183,6 +183,7 @@ test('a developer who may write only staging/ changes, rolls out, withdraws and 
   await click(page, 'Start rollout');
   await page.getByLabel('Skip the steps').check();
   await click(page, 'Start');
+  await click(page, 'Start anyway'); // The channel has withdrawn this change.
   await click(page, 'Undo');
   await click(page, `Return to ${stable}`);
   await click(page, 'Restore staging/');

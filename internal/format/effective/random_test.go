@@ -16,6 +16,14 @@ import (
 // mapKeys is Keys in memory.
 type mapKeys map[string]document.Part
 
+func (m mapKeys) String() string {
+	texts := map[string]string{}
+	for key, part := range m {
+		texts[key] = string(part.Value)
+	}
+	return fmt.Sprintf("%q", texts)
+}
+
 func (m mapKeys) Get(key string) (document.Part, bool) {
 	part, exists := m[key]
 	return part, exists
@@ -129,7 +137,7 @@ func renderedFile(t *testing.T, parts ...document.Part) map[string]any {
 	t.Helper()
 	result, err := new(document.Workspace).RenderFile(parts, document.FileOptions{Format: document.JSON})
 	if err != nil {
-		t.Fatalf("RenderFile(%q): %v", parts, err)
+		t.Fatalf("RenderFile(%v): %v", parts, err)
 	}
 	return decodeLeaves(t, string(result.Bytes), "")
 }
@@ -180,7 +188,7 @@ func checkFile(t *testing.T, keys mapKeys, name string) (promoted int) {
 	base, eu, source, target := keys["base/"+name], keys["eu/"+name], keys["staging/"+name], keys["prod/"+name]
 	before := renderedFile(t, base, eu, target)
 	if got := leavesOfFields(t, valueOf(t, prod, query).Fields); !maps.Equal(got, before) {
-		t.Fatalf("the fields of %q = %v, want %v", keys, got, before)
+		t.Fatalf("the fields of %v = %v, want %v", keys, got, before)
 	}
 	staging := renderedFile(t, base, source)
 	for _, field := range valueOf(t, keys.environment("base/", "staging/"), query).Fields {
@@ -196,11 +204,11 @@ func checkFile(t *testing.T, keys mapKeys, name string) (promoted int) {
 			if slices.Contains(slices.Collect(maps.Values(renderedFile(t, base, eu))), nil) {
 				continue
 			}
-			t.Fatalf("Promote(%s) in %q: %v", field.Field, keys, err)
+			t.Fatalf("Promote(%s) in %v: %v", field.Field, keys, err)
 		}
 		promoted++
 		if got := renderedFile(t, base, eu, edited); !maps.Equal(got, want) {
-			t.Fatalf("Promote(%s) in %q = %q, which renders as %v, want %v", field.Field, keys, edited.Value, got, want)
+			t.Fatalf("Promote(%s) in %v = %q, which renders as %v, want %v", field.Field, keys, edited.Value, got, want)
 		}
 		text := string(edited.Value)
 		if !strings.Contains(text, " kept\r\n") || strings.Count(text, "\n") != strings.Count(text, "\r\n") {
@@ -257,7 +265,7 @@ func TestRandomKeysOfDifferentDepthsMatchRender(t *testing.T) {
 				got = decodeLeaves(t, string(stored.Value), "/"+name)
 			}
 			if !maps.Equal(got, want) {
-				t.Fatalf("seed %d: %s in %q = %+v, which shows %v, want %v", seed, name, keys, value, got, want)
+				t.Fatalf("seed %d: %s in %v = %+v, which shows %v, want %v", seed, name, keys, value, got, want)
 			}
 		}
 	}

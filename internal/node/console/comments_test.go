@@ -16,3 +16,15 @@ func TestStripComments(t *testing.T) {
 		}
 	}
 }
+
+func TestShrink(t *testing.T) {
+	for _, c := range []struct{ name, text, want string }{
+		{"a.js", "  // Why.\n  f(/** @type {T} */ (a), '  b'); // Why.\n", "\nf((a), '  b');\n"},
+		{"a.css", "/* Why. */\n  a  b { top: 0; }\n", "\na  b { top: 0; }\n"},
+		{"a.html", "  <p>\n", "  <p>\n"},
+	} {
+		if got := string(shrink(c.name, []byte(c.text))); got != c.want {
+			t.Errorf("shrink(%s, %q) = %q, want %q", c.name, c.text, got, c.want)
+		}
+	}
+}

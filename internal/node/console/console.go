@@ -58,13 +58,30 @@ func stripComments(script []byte) []byte {
 	})
 }
 
-// indentation matches the spaces at the start of a line. ESLint forbids them inside a template literal.
-var indentation = regexp.MustCompile(`(?m)^ +`)
+// unneeded matches indentation, and a type annotation within a line. ESLint forbids such text inside a literal.
+var unneeded = regexp.MustCompile(`(?m)^ +|/\*\* @type [^*\n]*\*/ ?`)
+
+// trailingComment matches a semicolon and the comment after it. ESLint forbids such text inside a literal.
+var trailingComment = regexp.MustCompile(`; // .*`)
+
+// styleComment matches indentation, and a CSS comment that ends its line.
+var styleComment = regexp.MustCompile(`(?m)^ +| ?/\*[^*\n]*\*/$`)
+
+// shrink removes from a script or a style sheet what browsers don't need. Line numbers stay as in the source.
+func shrink(name string, text []byte) []byte {
+	switch path.Ext(name) {
+	case ".js":
+		return unneeded.ReplaceAll(trailingComment.ReplaceAll(stripComments(text), []byte(";")), nil)
+	case ".css":
+		return styleComment.ReplaceAll(text, nil)
+	}
+	return text
+}
 
 // assets maps URL paths to files. It compresses them at the first request.
 var assets = sync.OnceValues(func() (map[string]*asset, error) {
 	all := map[string]*asset{}
-	zip := gzip.NewWriter(nil)
+	zip, _ := gzip.NewWriterLevel(nil, gzip.BestCompression) // The level is valid.
 	err := fs.WalkDir(static, "static", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
@@ -73,9 +90,7 @@ var assets = sync.OnceValues(func() (map[string]*asset, error) {
 		if err != nil {
 			return err
 		}
-		if path.Ext(name) == ".js" {
-			plain = indentation.ReplaceAll(stripComments(plain), nil)
-		}
+		plain = shrink(name, plain)
 		var compressed bytes.Buffer
 		zip.Reset(&compressed)
 		_, _ = zip.Write(plain) // A bytes.Buffer never fails.

@@ -19,9 +19,9 @@ import (
 // and share the parser slots with renders.
 
 const (
-	// maxMergedBytes limits the sources that one call merges, and maxAnswerBytes the values that it returns. A call
+	// maxAskedBytes limits the sources that one call merges, and maxAnswerBytes the values that it returns. A call
 	// answers its first question in any case, and leaves the rest to the next call.
-	maxMergedBytes = 1 << 20
+	maxAskedBytes  = 1 << 20
 	maxAnswerBytes = 1 << 20
 )
 
@@ -120,7 +120,7 @@ func (c *Call) EffectiveValues(
 			for _, field := range value.Fields {
 				answerBytes += len(field.Field) + len(field.Key) + len(field.Value)
 			}
-			if environment.MergedBytes > maxMergedBytes || answerBytes > maxAnswerBytes || ctx.Err() != nil {
+			if environment.MergedBytes > maxAskedBytes || answerBytes > maxAnswerBytes || ctx.Err() != nil {
 				break
 			}
 		}

@@ -238,7 +238,7 @@ func (p *previewer) compare(ctx context.Context) error {
 		if slices.EqualFunc(before, after, filepatch.EqualContent) {
 			continue
 		}
-		if usedBytes > 0 && (usedBytes > maxMergedBytes || len(p.result.Changes) == maxPreviewFiles || ctx.Err() != nil) {
+		if usedBytes > 0 && (usedBytes > maxAskedBytes || len(p.result.Changes) == maxPreviewFiles || ctx.Err() != nil) {
 			p.result.Next = name
 			break
 		}

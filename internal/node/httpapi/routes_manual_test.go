@@ -134,6 +134,8 @@ func apiLimits() []apiLimit {
 		{"rollback reason", size(config.MaxReasonBytes)},
 		{"batch items", maxBatchItems},
 		{"batch body", size(maxBatchBytes)},
+		{"body of a question about fields", size(maxQuestionBytes)},
+		{"preview body", size(maxTxnBytes)},
 		{"non-streamed reply", size(maxReplyBytes)},
 		{"streamed listing", maxStreamDuration},
 		{"wait for a change", maxWait},

@@ -4,17 +4,20 @@ import { typeFor } from '../../../internal/node/console/static/lib/value.js';
 
 const keyURL = (path) => `/v1/kv/${path.split('/').map(encodeURIComponent).join('/')}`;
 
-export const send = (cluster, method, path, document, token) => cluster.request(method, path, { body: JSON.stringify(document), token });
+// Tests show broken states too, so the node must store their data even if it would harm readers.
+const FORCE = { 'Conclave-Force': 'true' };
+
+export const send = (cluster, method, path, document, token) => cluster.request(method, path, { body: JSON.stringify(document), token, headers: FORCE });
 
 /** Writes NAMESPACE/KEY and returns the revision. */
 export async function put(cluster, path, body, type = 'text/plain', token) {
-  return Number((await cluster.request('PUT', keyURL(path), { body, type, token })).headers.get('Conclave-Revision'));
+  return Number((await cluster.request('PUT', keyURL(path), { body, type, token, headers: FORCE })).headers.get('Conclave-Revision'));
 }
 
 /** Writes several keys of a namespace as one revision, and returns it. A key's extension gives its media type, and null deletes it. */
 export async function commit(cluster, namespace, values, { message, token, configSet } = {}) {
   const then = Object.entries(values).map(([key, text]) => (text === null ? { op: 'delete', key } : { op: 'put', key, type: typeFor(key), text }));
-  const headers = { ...(message && { 'Conclave-Reason': encodeURIComponent(message) }), ...(configSet && { 'Conclave-Assert': `configsets:${namespace}/${configSet}` }) };
+  const headers = { ...FORCE, ...(message && { 'Conclave-Reason': encodeURIComponent(message) }), ...(configSet && { 'Conclave-Assert': `configsets:${namespace}/${configSet}` }) };
   const reply = await cluster.request('POST', '/v1/txn', { body: JSON.stringify({ namespace, then }), headers, token: configSet ? cluster.operatorToken : token });
   return (await reply.json()).revision;
 }

@@ -243,7 +243,7 @@ func (e *explainFixture) followCommits() {
 }
 
 func (e *explainFixture) followHelm() {
-	flags := append(e.postRenderer(), "--post-renderer-args=--copy-per-template")
+	flags := e.postRenderer()
 	e.must(e.upgrade("a: {MODE: first}", flags...))
 	e.awaitRest("first")
 	e.must(e.upgrade("a: {MODE: second}", flags...))

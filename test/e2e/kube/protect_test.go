@@ -137,8 +137,12 @@ func (h *helmFixture) upgrade(configMaps string, flags ...string) error {
 	return h.helmWait("maps: {"+configMaps+"}", append(args, flags...)...)
 }
 
-func (h *helmFixture) postRenderer() []string {
-	args := []string{"--raftcluster=" + h.store + "/cfg", "--name=web", "--bake=10s", "--copy-per-template=false"}
+// oneCopy makes all pod templates share a copy, whose name the scenarios then know.
+const oneCopy = "--copy-per-template=false"
+
+// postRenderer returns Helm's flags for conclave protect, which also gets the given arguments.
+func (h *helmFixture) postRenderer(args ...string) []string {
+	args = append([]string{"--raftcluster=" + h.store + "/cfg", "--name=web", "--bake=10s"}, args...)
 	if h.major == 3 {
 		args = slices.Insert(args, 0, "protect", "--post-render")
 	}
@@ -172,7 +176,7 @@ func (h *helmFixture) expectDelivered(mode string) {
 
 func (h *helmFixture) deployChart(configMaps, mode string) {
 	h.t.Helper()
-	h.must(h.upgrade(configMaps, h.postRenderer()...))
+	h.must(h.upgrade(configMaps, h.postRenderer(oneCopy)...))
 	h.expectDelivered(mode)
 }
 
@@ -244,9 +248,9 @@ func (h *helmFixture) deployCrash() {
 	var err error
 	want := "has been rolled back"
 	if h.major == 4 {
-		err = h.upgrade("a: {MODE: crash}", append(h.postRenderer(), "--rollback-on-failure")...)
+		err = h.upgrade("a: {MODE: crash}", append(h.postRenderer(oneCopy), "--rollback-on-failure")...)
 	} else {
-		h.must(h.upgrade("a: {MODE: crash}", h.postRenderer()...))
+		h.must(h.upgrade("a: {MODE: crash}", h.postRenderer(oneCopy)...))
 		err = h.conclaveWait()
 		want = "exit status 8"
 		h.must(h.helmWait("", "rollback", "web"))

@@ -25,8 +25,8 @@ import (
 // after the ConfigSet.
 const unusedGrace = 20 * time.Second
 
-// verdictGrace is how long a ConfigSet may lack a verdict before the wait fails. Its ConfigChannel may come later in
-// the same deploy.
+// verdictGrace is how long a ConfigSet may lack a verdict, or a resource of a later sync wave may fail, before the wait
+// fails. The rest of the same deploy may still end either.
 const verdictGrace = 40 * time.Second
 
 // These condition reasons end the wait. They are copied from api/v1, which the command line doesn't link.
@@ -35,8 +35,12 @@ const (
 	reasonKeysWithdrawn   = "KeysWithdrawn"
 	reasonContentRejected = "ContentRejected"
 	reasonKeysRefused     = "KeysRefused"
+	reasonDeliveryBlocked = "DeliveryBlocked"
 	reasonReplaced        = "Replaced"
 )
+
+// failureReasons are the reasons of a verdict that has failed.
+var failureReasons = []string{reasonKeysWithdrawn, reasonContentRejected, reasonKeysRefused}
 
 // These reasons are set by this command, not by the operator, once unusedGrace or verdictGrace has passed.
 const (
@@ -116,6 +120,8 @@ type waiter struct {
 	unusedSince time.Time
 	// noVerdictSince is when the status began to lack a verdict. It is zero while it has one.
 	noVerdictSince time.Time
+	// laterFailureSince is when a resource of a later sync wave began to fail. It is zero while none does.
+	laterFailureSince time.Time
 }
 
 // wait polls the ConfigSet and prints the progress, until the rollout has a result or ctx ends.
@@ -174,6 +180,9 @@ func (w *waiter) poll(ctx context.Context) (rolloutStatus, error) {
 		return status, nil
 	}
 	if set.statusDescribes(w.awaited) {
+		if status := w.trackLaterWaves(set, time.Now()); status.isStalled {
+			return status, nil
+		}
 		return w.trackUnusedCopies(set, time.Now()), nil
 	}
 
@@ -211,12 +220,32 @@ func (w *waiter) trackMissingVerdict(set *configSet, now time.Time) rolloutStatu
 		"create one, or correct its prefix and layers. The ConfigSet says: " + set.condition("Ready").Message}
 }
 
+// trackLaterWaves returns the failure of a resource in a later sync wave of Argo CD, once it has lasted for
+// verdictGrace, or else the zero value. Such a failure must not end the sync, so it shows only in the reason of the
+// condition Stalled, which stays False.
+func (w *waiter) trackLaterWaves(set *configSet, now time.Time) rolloutStatus {
+	later := set.condition("Stalled")
+	hasFailed := slices.Contains(failureReasons, later.Reason) || later.Reason == reasonDeliveryBlocked
+	if !hasFailed || later.Reason == set.condition("Reconciling").Reason {
+		w.laterFailureSince = time.Time{}
+		return rolloutStatus{}
+	}
+	if w.laterFailureSince.IsZero() {
+		w.laterFailureSince = now
+	}
+	if now.Sub(w.laterFailureSince) < verdictGrace {
+		return rolloutStatus{}
+	}
+	later.isStalled = true
+	return later
+}
+
 // trackUnusedCopies returns the rollout's status, which is normally the condition Reconciling. But if no
 // workload refers to any of the copies, the keys reach no pod, and don't count as delivered. Unless the rollout
 // has failed, the status is then pending, and becomes reasonCopiesUnused after unusedGrace.
 func (w *waiter) trackUnusedCopies(set *configSet, now time.Time) rolloutStatus {
 	status := set.condition("Reconciling")
-	hasFailed := slices.Contains([]string{reasonKeysWithdrawn, reasonContentRejected, reasonKeysRefused}, status.Reason)
+	hasFailed := slices.Contains(failureReasons, status.Reason)
 	if len(set.Status.UnusedCopies) == 0 || hasFailed {
 		w.unusedSince = time.Time{}
 		return status

@@ -67,3 +67,26 @@ func TestWaitWithoutVerdict(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitFailureInLaterWave(t *testing.T) {
+	var w waiter
+	for _, step := range []struct {
+		second                     int64
+		reconciling, stalled, want string
+	}{
+		{0, "Baking", reasonDeliveryBlocked, ""},
+		{30, "Baking", "Delivering", ""},
+		{100, "Baking", "Delivering", ""},
+		{110, "Baking", reasonKeysWithdrawn, ""},
+		{150, "Baking", reasonKeysWithdrawn, reasonKeysWithdrawn},
+		{160, reasonDeliveryBlocked, reasonDeliveryBlocked, ""}, // The operator counts this grace time.
+		{300, reasonDeliveryBlocked, reasonDeliveryBlocked, ""},
+	} {
+		set := setWithStatus(t, `"conditions": [{"type": "Reconciling", "reason": "`+step.reconciling+`"}, `+
+			`{"type": "Stalled", "status": "False", "reason": "`+step.stalled+`"}]`)
+		got := w.trackLaterWaves(set, time.Unix(step.second, 0))
+		if got.Reason != step.want || got.isStalled != (step.want != "") {
+			t.Errorf("second %d: got %+v, want the reason %q", step.second, got, step.want)
+		}
+	}
+}

@@ -42,15 +42,18 @@ func writesKeysOf(set *v1.ConfigSet, channel *v1.ConfigChannel) bool {
 		len(configsync.RolledOutPrefixes(channel, set)) > 0
 }
 
-// isAwaited reports whether one of sets writes the channel's keys. Argo CD's health script then leaves it to that
-// ConfigSet to report a change's outcome.
+// isAwaited reports whether one of sets writes the channel's keys, and fails with their rollout. Argo CD's health
+// script then leaves it to that ConfigSet to report a change's outcome.
 func isAwaited(channel *v1.ConfigChannel, sets []v1.ConfigSet) bool {
-	return slices.ContainsFunc(sets, func(set v1.ConfigSet) bool { return writesKeysOf(&set, channel) })
+	return slices.ContainsFunc(sets, func(set v1.ConfigSet) bool {
+		return writesKeysOf(&set, channel) && (set.Spec.WaitFor == channel.Name || !configsync.IsInLaterWave(channel, &set))
+	})
 }
 
 // wasDelivered reports whether at least one of sets writes the channel's keys, and the last verdict on all that do so
 // was Delivered.
 func wasDelivered(channel *v1.ConfigChannel, sets []v1.ConfigSet) bool {
-	isUndelivered := func(set v1.ConfigSet) bool { return writesKeysOf(&set, channel) && !configsync.WasDelivered(&set) }
-	return isAwaited(channel, sets) && !slices.ContainsFunc(sets, isUndelivered)
+	isWriter := func(set v1.ConfigSet) bool { return writesKeysOf(&set, channel) }
+	isUndelivered := func(set v1.ConfigSet) bool { return isWriter(set) && !configsync.WasDelivered(&set) }
+	return slices.ContainsFunc(sets, isWriter) && !slices.ContainsFunc(sets, isUndelivered)
 }

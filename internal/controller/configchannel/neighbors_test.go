@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
 func TestChannelIsAwaitedByItsWriters(t *testing.T) {
@@ -28,6 +29,17 @@ func TestChannelIsAwaitedByItsWriters(t *testing.T) {
 		}
 		if got := isAwaited(channel, sets); got != c.want {
 			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestChannelOfLaterWaveReportsItsOwnFailures(t *testing.T) {
+	channel := new(v1.ConfigChannel)
+	channel.Name = "live"
+	channel.Annotations = map[string]string{configsync.SyncWaveAnnotation: "1"}
+	for waitFor, want := range map[string]bool{"": false, "live": true} {
+		if got := isAwaited(channel, []v1.ConfigSet{{Spec: v1.ConfigSetSpec{WaitFor: waitFor}}}); got != want {
+			t.Errorf("isAwaited with waitFor %q: got %t, want %t", waitFor, got, want)
 		}
 	}
 }

@@ -29,7 +29,10 @@ func (o *observed) readBlocker(
 		return none, nil
 	}
 	switch {
-	case readyReason(first) == v1.ReasonLayerEmptied, readyReason(first) == v1.ReasonRolloutRefused:
+	case readyReason(first) == v1.ReasonLayerEmptied:
+		// The same commit may still rename the layer, or delete the ConfigChannel.
+		return configsync.Reasonf(v1.ReasonDeliveryBlocked, "ConfigChannel %s: %s", first.Name, readyMessage(first)), nil
+	case readyReason(first) == v1.ReasonRolloutRefused:
 		return configsync.Reasonf(v1.ReasonKeysRefused, "ConfigChannel %s: %s", first.Name, readyMessage(first)), nil
 	case readyReason(first) == v1.ReasonAfterWithdrawn:
 		// No ConfigChannel owns the channel that withdrew the change, so no retry comes.

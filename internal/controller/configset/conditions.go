@@ -50,8 +50,8 @@ type delivery struct {
 	channel *v1.ConfigChannel
 	// isNamed is set for the channel of spec.waitFor. isChanged is the next value of its entry in status.channels.
 	isNamed, isChanged bool
-	// wave is the ConfigSet's sync wave.
-	wave int
+	// isSkipped keeps a channel of a later sync wave out of the verdict for deploy tools.
+	isSkipped bool
 	// missesLayers is set if the named channel rolls out only some sub-prefixes (its layers), and the ConfigSet has no
 	// key in them.
 	missesLayers bool
@@ -284,6 +284,7 @@ func setDeliveryConditions(set *v1.ConfigSet, v verdict, digest string, now time
 	stalled := (keysFailed || podsFailed) && !changedInPlace
 	reconciling := !stalled && !podsRunKeys(condition)
 	setCondition(set, v1.ConditionReconciling, reconciling, condition)
+	condition.Reason = cmp.Or(v.laterReason, condition.Reason)
 	setCondition(set, v1.ConditionStalled, stalled, condition)
 	return 0
 }

@@ -84,16 +84,6 @@ func TestDeliveryConditionNeedsRecords(t *testing.T) {
 			e.Status.Delivery.State = v1.DeliveryUpdating
 		}},
 		{"no rollout, and new pods", "Delivered", "", func(e *export, _ *delivery) { e.Spec.Rollout = nil }},
-		{"a later wave", "Baking", "ConfigExport web: ", func(e *export, _ *delivery) {
-			e.Annotations = map[string]string{configsync.SyncWaveAnnotation: "1"}
-			e.Status.Delivery.State = v1.DeliveryFailed
-			e.Status.Conditions = append(e.Status.Conditions, metav1.Condition{Type: v1.ConditionStalled})
-		}},
-		{"the same wave", "ContentRejected", "ConfigExport web: ", func(e *export, d *delivery) {
-			e.Annotations = map[string]string{configsync.SyncWaveAnnotation: "1"}
-			e.Status.Delivery.State = v1.DeliveryFailed
-			d.wave = 1
-		}},
 		{"a mistake", "DeliveryBlocked", "ConfigExport web: a typo", func(e *export, d *delivery) {
 			e.Status.Conditions = append(e.Status.Conditions, metav1.Condition{Type: v1.ConditionStalled, Message: "a typo"})
 			d.inStable = false

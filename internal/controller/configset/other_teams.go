@@ -14,7 +14,8 @@ import (
 // it shows only their states, and the names that the store's lists of channels and readers show too.
 
 // hiddenMessage replaces the messages of another namespace's resource, which may name its workloads and pods.
-const hiddenMessage = "It is in another namespace, and its condition Ready has the details."
+const hiddenMessage = "It is in another namespace, and its condition Ready has the details. " +
+	"An admin finds it with: kubectl get conclave -A"
 
 // hiddenName replaces the name of another namespace's export that is no reader of its channel.
 const hiddenName = "(name hidden)"
@@ -23,7 +24,6 @@ const hiddenName = "(name hidden)"
 func (o *observed) visibleChannel(channel *v1.ConfigChannel) *v1.ConfigChannel {
 	if channel.Namespace != o.set.Namespace {
 		channel.Status.Conditions = withoutMessages(channel.Status.Conditions)
-		channel.Annotations = o.set.Annotations // Its own sync wave belongs to another application.
 	}
 	return channel
 }
@@ -39,7 +39,6 @@ func (o *observed) visibleExport(export *v1.ConfigExport) (_ v1.ConfigExport, ok
 	if export.Status.Rollout != nil {
 		visible.Name = export.Namespace + "/" + export.Name
 	}
-	visible.Annotations = o.set.Annotations // Its own sync wave belongs to another application.
 	visible.Spec.Restart = nil
 	status := &visible.Status
 	status.Conditions = withoutMessages(status.Conditions)
@@ -47,7 +46,6 @@ func (o *observed) visibleExport(export *v1.ConfigExport) (_ v1.ConfigExport, ok
 	if status.Rollout != nil {
 		status.Rollout.Failure = ""
 	}
-	hasRead := status.Delivery != nil && status.Delivery.Release != ""
 	if status.Delivery != nil && status.Delivery.Message != "" {
 		status.Delivery.Message = "Some of its pods may still run old values."
 	}
@@ -57,7 +55,7 @@ func (o *observed) visibleExport(export *v1.ConfigExport) (_ v1.ConfigExport, ok
 	case v1.ReasonSourceEmpty, v1.ReasonRenderFailed, v1.ReasonTooLarge: // The store has answered its read.
 		return *visible, export.Spec.CopyOf == ""
 	}
-	return *visible, hasRead && !status.Unused
+	return *visible, hasReadRelease(export) && !status.Unused
 }
 
 // isExcluded reports whether a channel's spec.reporters keeps an export of another namespace from deciding its

@@ -48,7 +48,7 @@ func (o *observed) verdictInOutage(ctx context.Context, live, cache client.Reade
 		all[i].storeIsDown = true
 		all[i].isChanged = d.channel != nil && o.wasChanged(d.channel)
 	}
-	return o.combineChannels(all, configsync.ConditionReason{Reason: v1.ReasonSynced})
+	return o.combineWaves(all, nil, configsync.ConditionReason{Reason: v1.ReasonSynced})
 }
 
 // deliveryDigest returns a hash of the declared keys and the channels' last rollouts. It doesn't use the generation,

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/remedy"
 )
 
 // A deploy succeeds once every workload that reads the keys through an export of a ConfigChannel runs them.
@@ -32,6 +32,8 @@ type verdict struct {
 	digest       string
 	// hasFailedBake is set if deploy tools should give up on the reason ContentRejected.
 	hasFailedBake bool
+	// laterReason is the true reason behind Baking, if only resources of a later sync wave keep the keys from the pods.
+	laterReason string
 }
 
 // worstFirst orders the reasons of the channels' results.
@@ -54,9 +56,12 @@ func affectsVerdict(changed, resource client.Object) bool {
 		overlaps := func(layer string) bool {
 			return strings.HasPrefix(layer, set.Spec.Prefix) || strings.HasPrefix(set.Spec.Prefix, layer)
 		}
-		namesKeys := len(set.Status.Channels) > 0 && slices.ContainsFunc(ownLayers(source), overlaps)
+		concerns := func(c v1.ChannelOfKeys) bool {
+			return c.Name == source.Channel || remedy.IsTypo(source.Channel, c.Name) ||
+				slices.ContainsFunc(ownLayers(source), overlaps)
+		}
 		return sharesStore(set, changed, changed.Spec.Cluster, source.Namespace) &&
-			(namesKeys || listsChannel(set.Status.Channels, source.Channel))
+			slices.ContainsFunc(set.Status.Channels, concerns)
 	}
 	return false
 }
@@ -139,19 +144,24 @@ func (o *observed) readVerdict(ctx context.Context, d *configsync.Driver, s *con
 	all = slices.DeleteFunc(all, func(c delivery) bool {
 		return !c.isNamed && c.err == nil && c.channel.Status.Stable == "" && len(o.keysOf(c.channel)) == 0
 	})
-	isNewChange := next.writesKeys() && !o.wasApplied(&o.set.Status)
+	// The keys are newer than the status if the operator was stopped between its two writes.
+	hasNewKeys := next.writesKeys() || o.isNewerThanStatus(slices.Collect(maps.Keys(o.declared)))
+	isNewChange := hasNewKeys && !o.wasApplied(&o.set.Status)
 	for i, c := range all {
 		if c.channel != nil {
 			all[i] = o.readDelivery(ctx, d.Live, d.Cache, s, c)
-			all[i].isChanged = all[i].isUnderWay() || (!isNewChange && o.wasChanged(c.channel))
+			hasChangedKeys := o.wasChanged(c.channel)
+			if isNewChange {
+				hasChangedKeys = o.isNewerThanStatus(o.keysOf(c.channel))
+			}
+			all[i].isChanged = hasChangedKeys || all[i].isUnderWay()
 		}
 	}
-	v := o.combineChannels(all, ready)
+	v := o.combineWaves(all, o.otherExports(ctx, d.Cache, all), ready)
 	if v.err != nil && !isNewChange {
 		v.channels = o.set.Status.Channels
 	}
 	v.digest = digest
-	o.addOtherExports(ctx, d.Cache, &v)
 	v.warn(o.importersLeftBehind(v.channels)...)
 	v.ConditionReason = o.withImportNotes(v.ConditionReason)
 	return v
@@ -176,6 +186,11 @@ func (o *observed) verdictWithoutKeys(ready configsync.ConditionReason, all []de
 // keysOf returns the declared keys that a channel rolls out.
 func (o *observed) keysOf(channel *v1.ConfigChannel) []string {
 	return o.declaredUnder(configsync.RolledOutPrefixes(channel, o.set))
+}
+
+// isNewerThanStatus reports whether one of some keys was written after the revision of the ConfigSet's status.
+func (o *observed) isNewerThanStatus(keys []string) bool {
+	return o.lastWrite(keys) > uint64(o.set.Status.Revision)
 }
 
 // wasChanged reports whether the status says that the last change concerns a channel. For a channel that the status
@@ -206,9 +221,6 @@ func (o *observed) combineChannels(all []delivery, ready configsync.ConditionRea
 		}
 		if d.channel != nil {
 			names = append(names, d.channel.Name)
-			if !d.isNamed && !podsRunKeys(result) && isInLaterWave(d.channel, d.wave) {
-				result.Reason = v1.ReasonBaking
-			}
 		}
 		if podsRunKeys(result) {
 			parts := strings.Split(result.Message, warningPrefix)
@@ -235,10 +247,14 @@ func (o *observed) combineChannels(all []delivery, ready configsync.ConditionRea
 // counts reports whether a channel's result is a part of the verdict. all has the deliveries of all channels.
 func (d delivery) counts(result configsync.ConditionReason, all []delivery) bool {
 	first := all[0]
-	failures := []string{v1.ReasonKeysRefused, v1.ReasonKeysWithdrawn, v1.ReasonContentRejected}
+	failures := []string{
+		v1.ReasonKeysRefused, v1.ReasonKeysWithdrawn, v1.ReasonContentRejected, v1.ReasonDeliveryBlocked,
+	}
 	switch {
 	case d.isNamed, d.err != nil:
 		return true
+	case d.isSkipped:
+		return false
 	case d.isChanged && (slices.Contains(failures, result.Reason) || d.isInFirstRetry()):
 		return true
 	case d.isPaused():
@@ -260,14 +276,3 @@ func (v *verdict) warn(warnings ...string) {
 		v.ConditionReason = configsync.Reasonf(v.Reason, "%s", strings.Join(sentences, warningPrefix))
 	}
 }
-
-// syncWave returns a resource's sync wave in Argo CD.
-func syncWave(resource client.Object) int {
-	wave, _ := strconv.Atoi(resource.GetAnnotations()[configsync.SyncWaveAnnotation]) // Argo CD's default is 0 too.
-	return wave
-}
-
-// isInLaterWave reports whether Argo CD applies a resource only once a ConfigSet of some wave is healthy. The
-// resource's next version may be what the keys need, so only conclave wait may wait for it, as it does for the reason
-// Baking.
-func isInLaterWave(resource client.Object, wave int) bool { return syncWave(resource) > wave }

@@ -1,10 +1,11 @@
 package configset
 
 import (
-	"cmp"
 	"strings"
 	"testing"
+	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -15,7 +16,7 @@ import (
 )
 
 // channelIn returns the delivery of a channel. state is that of its rollout, followed by any of the words changed,
-// paused, retrying and later, which is a later sync wave.
+// paused, retrying, misspelled and later, which is a later sync wave.
 func channelIn(name, state string) delivery {
 	words := strings.Fields(state)
 	d := delivery{channel: new(v1.ConfigChannel), channelSawKeys: true, inCandidate: true}
@@ -30,6 +31,8 @@ func channelIn(name, state string) delivery {
 			d.channel.Spec.ReconcilePolicy = v1.ReconcilePaused
 		case "retrying":
 			d.channel.Status.Rollout.Retry = 1
+		case "misspelled":
+			d.channel.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: v1.ReasonNoKeys}}
 		case "later":
 			d.channel.Annotations = map[string]string{configsync.SyncWaveAnnotation: "1"}
 		}
@@ -47,6 +50,11 @@ func TestCombineChannels(t *testing.T) {
 		{"", "completed changed", "running changed paused", "Delivered", "Warning: ConfigChannel staging lacks"},
 		{"", "completed changed", "withdrawn changed paused", "KeysWithdrawn", "ConfigChannel staging"},
 		{"", "completed changed", "running changed later", "Baking", "ConfigChannel staging"},
+		{"", "completed changed", "withdrawn changed later", "Baking", "The change was withdrawn"},
+		{"", "running changed", "withdrawn changed later", "Delivering", "ConfigChannel prod"},
+		{"", "running changed later", "withdrawn", "Baking", "ConfigChannel prod"},
+		{"prod", "running changed later", "completed", "Delivering", "ConfigChannel prod"},
+		{"prod", "completed changed", "running changed misspelled", "DeliveryBlocked", "ConfigChannel staging"},
 		{"prod", "completed changed", "running changed", "Delivered", "ConfigChannel prod has the keys"},
 		{"prod", "completed changed", "running changed retrying", "Delivering", "ConfigChannel staging"},
 		{"prod", "completed changed", "withdrawn changed", "KeysWithdrawn", "ConfigChannel staging"},
@@ -57,7 +65,7 @@ func TestCombineChannels(t *testing.T) {
 		o := newObserved(&v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: c.waitFor}})
 		all := []delivery{channelIn("prod", c.prod), channelIn("staging", c.staging)}
 		all[0].isNamed = c.waitFor != ""
-		got := o.combineChannels(all, configsync.ConditionReason{Reason: v1.ReasonSynced})
+		got := o.combineWaves(all, nil, configsync.ConditionReason{Reason: v1.ReasonSynced})
 		if got.Reason != c.want || !strings.Contains(got.Message, c.says) {
 			t.Errorf("%+v: got %s: %s", c, got.Reason, got.Message)
 		}
@@ -126,20 +134,66 @@ func TestListChannelsOmitsOtherTeamsClaims(t *testing.T) {
 
 func TestVerdictOnExportWithoutConfigChannel(t *testing.T) {
 	for _, c := range []struct {
-		prefix, condition, want, says string
+		prefix, channel, state, want, says string
 	}{
-		{"app/", "", "Delivered", "follows no ConfigChannel, and Deployment web"},
-		{"app/", v1.ConditionStalled, "DeliveryBlocked", "ConfigExport web: the cause"},
-		{"other/", v1.ConditionStalled, "Delivered", ""},
+		{"app/", "", "", "Delivered", "follows no ConfigChannel, and Deployment web"},
+		{"app/", "", "edited", "Delivering", "ConfigExport web hasn't read"},
+		{"app/", "by-hand", "", "Delivered", "follows no ConfigChannel, and Deployment web"},
+		{"app/", "", "stalled", "DeliveryBlocked", "ConfigExport web: the cause"},
+		{"other/", "", "stalled", "Delivered", ""},
+		{"", "stagign", "stalled unread", "DeliveryBlocked", "ConfigExport web: the cause"},
+		{"", "stagign", "stalled", "Delivered", ""},
+		{"", "billing", "stalled unread", "Delivered", ""},
 	} {
 		o := newObserved(&v1.ConfigSet{Spec: v1.ConfigSetSpec{Prefix: "app/", Data: map[string]string{"a": "1"}}})
 		export := deliveredExport()
-		export.Spec.Source.Prefix = c.prefix
-		export.Status.Conditions[0].Type = cmp.Or(c.condition, v1.ConditionReady)
-		got := verdict{ConditionReason: configsync.ConditionReason{Reason: v1.ReasonDelivered}}
-		o.addOtherExports(t.Context(), fakeKube(t, export), &got)
+		export.Spec.Source = v1.ExportSource{Prefix: c.prefix, Channel: c.channel}
+		for word := range strings.FieldsSeq(c.state) {
+			switch word {
+			case "edited":
+				export.Generation++
+			case "stalled":
+				export.Status.Conditions[0].Type = v1.ConditionStalled
+			case "unread":
+				export.Status.Delivery.Release = ""
+			}
+		}
+		all := []delivery{channelIn("staging", "completed")}
+		others := o.otherExports(t.Context(), fakeKube(t, export), all)
+		got := o.combineWaves(all, others, configsync.ConditionReason{Reason: v1.ReasonSynced})
 		if got.Reason != c.want || !strings.Contains(got.Message, c.says) {
 			t.Errorf("%+v: got %s: %s", c, got.Reason, got.Message)
+		}
+	}
+}
+
+// TestExportInLaterWave checks what deploy tools read, and what conclave wait reads in the reason of Stalled.
+func TestExportInLaterWave(t *testing.T) {
+	for _, c := range []struct {
+		setWave, namespace   string
+		state                v1.DeliveryState
+		reconciling, stalled string
+	}{
+		{"0", "", v1.DeliveryFailed, "False Baking", "False ContentRejected"},
+		{"0", "", v1.DeliveryUpdating, "False Baking", "False Delivering"},
+		{"0", "", v1.DeliveryComplete, "False Delivered", "False Delivered"},
+		{"1", "", v1.DeliveryFailed, "True ContentRejected", "False ContentRejected"},
+		{"0", "shop", v1.DeliveryUpdating, "True Delivering", "False Delivering"},
+	} {
+		set := &v1.ConfigSet{}
+		set.Annotations = map[string]string{configsync.SyncWaveAnnotation: c.setWave}
+		export := deliveredExport()
+		export.Namespace = c.namespace
+		export.Annotations = map[string]string{configsync.SyncWaveAnnotation: "1"}
+		export.Status.Delivery.State = c.state
+		synced := configsync.ConditionReason{Reason: v1.ReasonSynced}
+		v := newObserved(set).combineWaves([]delivery{stableDelivery(export)}, nil, synced)
+		setDeliveryConditions(set, v, "", time.Now())
+		for name, want := range map[string]string{v1.ConditionReconciling: c.reconciling, v1.ConditionStalled: c.stalled} {
+			got := meta.FindStatusCondition(set.Status.Conditions, name)
+			if string(got.Status)+" "+got.Reason != want {
+				t.Errorf("%+v: got %+v", c, got)
+			}
 		}
 	}
 }

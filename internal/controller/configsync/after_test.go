@@ -268,6 +268,7 @@ func TestChannelRefusesEmptiedLayer(t *testing.T) {
 	first := e.inStore("prod").Rollout.ID
 	for _, data := range []string{"base/a: one, staging/s: one, production/p: one", "staging/s: one, prod/p: one"} {
 		set := e.push(data)
+		e.equal("the status at first", e.kstatus(e.await(set, "DeliveryBlocked")), kstatus.InProgressStatus)
 		e.wait("app", 1, "would lose all its keys")
 		e.equal("the status with "+data, e.awaitFinalStatus(set), kstatus.FailedStatus)
 		e.await(e.prod, "LayerEmptied", "keep a file with a comment", "add the annotation")
@@ -276,11 +277,11 @@ func TestChannelRefusesEmptiedLayer(t *testing.T) {
 	e.equal("prod's last rollout", e.inStore("prod").Rollout.ID, first)
 
 	// Staging can't try a shared change either, while its own layer is emptied.
-	e.await(e.push("base/a: two, prod/p: one"), "KeysRefused", "ConfigChannel staging", "app/staging/")
+	e.await(e.push("base/a: two, prod/p: one"), "DeliveryBlocked", "ConfigChannel staging", "app/staging/")
 
 	// A person empties the layer on purpose.
 	const withoutProd = "base/a: one, staging/s: one"
-	set := e.await(e.push(withoutProd), "KeysRefused", "app/prod/")
+	set := e.await(e.push(withoutProd), "DeliveryBlocked", "app/prod/")
 	e.force(e.await(e.prod, "LayerEmptied", "app/prod/"))
 	e.promote("prod")
 	e.await(set, "Delivered")

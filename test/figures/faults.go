@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -47,10 +48,13 @@ type fault struct {
 
 func parseFaults(recorded table) []fault {
 	var faults []fault
+	descriptions := map[string]string{} // Only the first row of each kind of fault describes it.
 	for _, row := range recorded.rows {
 		name := row[groupColumn]
-		if strings.HasPrefix(row[0], "`") {
-			name, _, _ = strings.Cut(row[0], " ")
+		if id, description, _ := strings.Cut(row[0], " "); strings.HasPrefix(id, "`") {
+			kind, role, _ := strings.Cut(strings.Trim(id, "`"), ":")
+			descriptions[kind] = cmp.Or(description, descriptions[kind])
+			name = descriptions[kind] + " (" + role + ")"
 		}
 		faults = append(faults, fault{
 			name:           name,

@@ -27,16 +27,33 @@ func TestManualShowsRecordedFigures(t *testing.T) {
 func TestFaultGroupsKeepWorstResultsAndLosses(t *testing.T) {
 	faults := parseFaults(parseTables("| header |\n|---|\n" +
 		"| `a:follower` Text | 2.0 % (2 runs: 1.0–3.0) | 4.0 % | 0.0 % | 0 / 1 / 2 | 9 / 8 / 7 | disk |\n" +
-		"| `a:leader` | 1.0 % | 3.0 % | 50.0 % | 3 / 3 / 3 | 1 / 10 / 1 | disk |\n" +
+		"| `a:leader` | 1.0 % | 3.0 % | 50.0 % | 4 / 3 / 3 | 1 / 10 / 1 | disk |\n" +
 		"| The same, local | 1.0 % | – | – |  |  | local |\n")[0])
 	got := faultTable("", append(worstOfGroups(faults), losses(faults)...)).rows
 	want := [][]string{
-		{"disk", "2.0 / 4.0 / 50.0", "3 / 3 / 3", "9 / 10 / 7"},
+		{"disk", "2.0 / 4.0 / 50.0", "4 / 3 / 3", "9 / 10 / 7"},
 		{"local", "1.0 / – / –", "– / – / –", "– / – / –"},
-		{"`a:follower`", "2.0 / 4.0 / 0.0", "0 / 1 / 2", "9 / 8 / 7"},
+		{"Text (follower)", "2.0 / 4.0 / 0.0", "0 / 1 / 2", "9 / 8 / 7"},
+		{"Text (leader)", "1.0 / 3.0 / 50.0", "4 / 3 / 3", "1 / 10 / 1"},
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("groups and losses = %q, want %q", got, want)
+	}
+}
+
+func TestWithoutIDsNamesWorkloadsByTitle(t *testing.T) {
+	got := withoutIDs(parseTables(`| # | Workload | Conclave |
+|---|---|---:|
+| W2 | put | 1/s |
+| M1 | memory under W2 | 9 MiB |
+`)[0]).markdown()
+	want := `| Workload | Conclave |
+|---|---:|
+| put | 1/s |
+| memory under "put" | 9 MiB |
+`
+	if got != want {
+		t.Errorf("withoutIDs() = %q, want %q", got, want)
 	}
 }
 

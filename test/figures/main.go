@@ -49,9 +49,9 @@ func generate(repository fs.FS) (map[string]string, error) {
 	groups := worstOfGroups(faults)
 
 	performance, err := fill(performancePage, texts[performancePage], map[string]string{
-		"comparisons": heading(texts[benchRecord]) + comparisons.markdown(),
+		"comparisons": heading(texts[benchRecord]) + withoutIDs(comparisons).markdown(),
 		"faults":      heading(texts[grayRecord]) + faultTable("group of faults", groups).markdown(),
-		"losses":      faultTable("scenario", losses(faults)).markdown(),
+		"losses":      faultTable("fault (broken member)", losses(faults)).markdown(),
 	})
 	if err != nil {
 		return nil, err

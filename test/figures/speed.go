@@ -4,6 +4,7 @@ import "strings"
 
 // These are columns of the recorded table of workloads.
 const (
+	idColumn       = 0
 	workloadColumn = 1
 	conclaveColumn = 2
 	baselineColumn = 3
@@ -21,6 +22,26 @@ func selectComparisons(all table) table {
 		}
 	}
 	return comparisons
+}
+
+// withoutIDs drops the column of IDs, which only the benchmark's users know. If a workload's title names another
+// workload's ID, it gets that workload's title instead.
+func withoutIDs(recorded table) table {
+	titles := map[string]string{}
+	for _, row := range recorded.rows {
+		titles[row[idColumn]] = row[workloadColumn]
+	}
+	t := table{header: recorded.header[workloadColumn:], alignment: strings.TrimPrefix(recorded.alignment, "|---")}
+	for _, row := range recorded.rows {
+		words := strings.Fields(row[workloadColumn])
+		for i, word := range words {
+			if title, isID := titles[word]; isID {
+				words[i] = `"` + title + `"`
+			}
+		}
+		t.rows = append(t.rows, append([]string{strings.Join(words, " ")}, row[conclaveColumn:]...))
+	}
+	return t
 }
 
 // speedChart shows each rate that was compared with etcd's.

@@ -16,5 +16,5 @@
 // count the bytes that the members send (scenes_large.go).
 //
 // make bench-gray runs the faults, and make bench-overload the scenes, as root on Linux.
-// results.md has the results, and docs/contribute/benchmarks.md the method.
+// results.md has the results, and README.md the method.
 package main

@@ -262,7 +262,8 @@ func (g *apiFixture) warningsOfRequest(route, body string, isPlain bool) []strin
 var changesNoFile = []string{
 	"DELETE /v1/access/{namespace}", "DELETE /v1/channels/{namespace}/{channel}",
 	"DELETE /v1/releases/{namespace}/{name}", "DELETE /v1/schemas/{namespace}/{prefix}", "DELETE /v1/settings",
-	"DELETE /v1/settings/{namespace}", "POST /v1/batch", "POST /v1/can-i", "POST /v1/purge/{namespace}",
+	"DELETE /v1/settings/{namespace}", "POST /v1/batch", "POST /v1/can-i", "POST /v1/edit/{namespace}",
+	"POST /v1/fields/{namespace}", "POST /v1/preview/{namespace}", "POST /v1/purge/{namespace}",
 	"POST /v1/rollouts/{namespace}/{channel}", "PUT /v1/access", "PUT /v1/access/{namespace}",
 	"PUT /v1/channels/{namespace}/{channel}", "PUT /v1/releases/{namespace}/{name}",
 	"PUT /v1/schemas/{namespace}/{prefix}", "PUT /v1/settings", "PUT /v1/settings/{namespace}",

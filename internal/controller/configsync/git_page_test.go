@@ -49,8 +49,9 @@ func TestGitPagePipeline(t *testing.T) {
 	writeManifests(t, dir)
 	// The stores have no pods, so kubectl conclave couldn't reach them.
 	const checkPage = "docs/use/pull-requests.md"
-	setSchema := strings.ReplaceAll(pageScript(t, checkPage, "schema set shop"), "kubectl conclave", "conclave")
-	check := pageScript(t, checkPage, "conclave check shop")
+	inEU := strings.NewReplacer("kubectl conclave", "conclave", " default ", " "+eu.home+" ")
+	setSchema := inEU.Replace(pageScript(t, checkPage, "schema set default"))
+	check := inEU.Replace(pageScript(t, checkPage, "conclave check default"))
 	deploy := pageScript(t, "docs/reference/configsets.md", "for cluster in")
 	run(pageScript(t, "docs/use/git.md", "mkdir"), 0, "")
 	run(setSchema, 0, "")
@@ -61,7 +62,7 @@ func TestGitPagePipeline(t *testing.T) {
 	run("echo 'db: {pool: 0}' > config/prod/app.yaml", 0, "")
 	run(check, 2, "/db/pool")
 	run(deploy, 1, "/db/pool")
-	run("conclave get shop app/prod/app.yaml --endpoint http://"+us.address, 0, "db.prod")
+	run("conclave get "+us.home+" app/prod/app.yaml --endpoint http://"+us.address, 0, "db.prod")
 }
 
 // writeManifests writes the manifests of the page on git to dir. Each names its file in its first line.
@@ -96,7 +97,7 @@ func (s *fixture) readProd(t *testing.T) {
 	var reading sync.WaitGroup
 	t.Cleanup(reading.Wait)
 	reading.Go(func() {
-		_ = s.store.Follow(t.Context(), "shop", options, func(_ context.Context, d *store.Document) error {
+		_ = s.store.Follow(t.Context(), s.home, options, func(_ context.Context, d *store.Document) error {
 			if strings.Contains(string(d.Bytes), "pool: 0") {
 				return errors.New("the pool is empty")
 			}

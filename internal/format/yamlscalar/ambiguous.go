@@ -3,6 +3,7 @@ package yamlscalar
 import (
 	"fmt"
 	"regexp"
+	"strings"
 )
 
 // ambiguous lists the plain scalars that YAML 1.1 (https://yaml.org/type/) and the core
@@ -29,6 +30,9 @@ var ambiguous = []struct {
 		"date", "a timestamp", "a string", "a string"},
 }
 
+// ambiguousStarts has the characters with which a match of those patterns can start.
+const ambiguousStarts = "yYnNoO+-.0123456789"
+
 var (
 	octal         = regexp.MustCompile(`^[-+]?0+[1-7][0-7]+$`)
 	paddedDecimal = regexp.MustCompile(`^[-+]?0[0-7]*[89][0-9]*$`)
@@ -51,6 +55,9 @@ func IsAmbiguous(scalar string) bool { return Ambiguity(scalar) != "" }
 
 // Ambiguity returns the warning for a plain scalar, or "".
 func Ambiguity(scalar string) string {
+	if scalar == "" || !strings.Contains(ambiguousStarts, scalar[:1]) {
+		return ""
+	}
 	for _, a := range ambiguous {
 		if a.pattern.MatchString(scalar) {
 			return fmt.Sprintf("an unquoted %s is %s in YAML 1.1 but %s in YAML 1.2, and Conclave reads it as %s; "+

@@ -51,7 +51,7 @@ func (f *fileMerge) writeFlat(root *tree.Node, size docmodel.Size) ([]byte, erro
 	case !f.options.Explain:
 		return out.Bytes(), nil
 	}
-	return f.workspace.explain(func(yield func(explainedField) bool) {
+	return f.explain(func(yield func(explainedField) bool) {
 		for _, one := range fields {
 			if !yield(fieldOf(one.name, one.From.Source, one.Kind == tree.KindDeleted)) {
 				return

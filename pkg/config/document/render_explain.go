@@ -30,17 +30,27 @@ func fieldOf(name string, from *Part, deleted bool) explainedField {
 	return explainedField{Field: name, Key: from.Key, Revision: from.Revision, By: from.Author, Deleted: deleted}
 }
 
-// explain encodes the fields. It measures them first, because each repeats its
-// whole path, so they can be far larger than their document.
-func (w *Workspace) explain(fields iter.Seq[explainedField]) (text []byte, err error) {
-	var size docmodel.Size
+// measureFields returns the size of an explanation. Each field repeats its whole path, so they can be far larger than
+// their document.
+func measureFields(fields iter.Seq[explainedField]) (size docmodel.Size, _ error) {
 	for f := range fields {
-		size.AddText(f.Field + f.Key + f.By)
+		size.AddText(f.Field)
+		size.AddText(f.Key)
+		size.AddText(f.By)
 		size.Events++
 		size.TextBytes += int64(fieldBytes)
 		if size.TextBytes > MaxRenderBytes {
-			return nil, fmt.Errorf("%w: the explanation exceeds %d bytes", ErrTooLarge, MaxRenderBytes)
+			return size, fmt.Errorf("%w: the explanation exceeds %d bytes", ErrTooLarge, MaxRenderBytes)
 		}
+	}
+	return size, nil
+}
+
+// explain encodes the fields.
+func (w *Workspace) explain(fields iter.Seq[explainedField]) (text []byte, err error) {
+	size, err := measureFields(fields)
+	if err != nil {
+		return nil, err
 	}
 	err = w.Run(size.MemoryToEncode(JSON)+size.TextBytes+size.Events*docmodel.ItemBytes, func() error {
 		list := slices.AppendSeq(make([]explainedField, 0, size.Events), fields)

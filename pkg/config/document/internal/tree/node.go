@@ -141,24 +141,6 @@ func (n *Node) Count() int64 {
 	return total
 }
 
-// clone returns a deep copy of a parsed node, which belongs to the document from. The copy shares the formatting,
-// which nothing changes.
-func (n *Node) clone(from *Document) *Node {
-	clone := *n
-	clone.From = from
-	clone.Children = make([]*Node, len(n.Children))
-	if n.ByName != nil {
-		clone.ByName = make(map[string]*Node, len(n.ByName))
-	}
-	for i, child := range n.Children {
-		clone.Children[i] = child.clone(from)
-		if n.ByName != nil {
-			clone.ByName[child.Name] = clone.Children[i]
-		}
-	}
-	return &clone
-}
-
 // IsEmpty reports whether a node has neither live children nor a value of its own.
 func (n *Node) IsEmpty() bool {
 	for range n.LiveChildren() {

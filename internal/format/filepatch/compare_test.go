@@ -30,6 +30,27 @@ func TestCompare(t *testing.T) {
 	}
 }
 
+// A merge of unambiguous YAML isn't written as YAML. The results that need that text must still get it.
+func TestCompareMergedYAML(t *testing.T) {
+	over := func(overlay string) []document.Part {
+		return []document.Part{
+			{Key: "base/app.yaml", Value: []byte("# nothing")}, {Key: "prod/app.yaml", Value: []byte(overlay)},
+		}
+	}
+	var comparer Comparer
+	difference, err := comparer.Compare(over("a: [no]"), over(`a: ["no"]`))
+	if err != nil || difference == nil || len(difference.Fields) != 1 || difference.Fields[0].BeforeText != "no" {
+		t.Errorf("got %+v, %v, want the spelling of one field", difference, err)
+	}
+	difference, err = comparer.Compare(over("a: 1"), over("- 1"))
+	if err != nil || string(difference.Before.Value) != "a: 1\n" || string(difference.After.Value) != "- 1\n" {
+		t.Errorf("got %+v, %v, want both whole files", difference, err)
+	}
+	if difference, err = comparer.Compare(over("a: 1"), over("a: 1 # same")[1:]); difference != nil || err != nil {
+		t.Errorf("got %+v, %v, want no difference between a merge and an equal file", difference, err)
+	}
+}
+
 func TestChangedFields(t *testing.T) {
 	for _, c := range []struct {
 		before, after string

@@ -11,7 +11,7 @@ import (
 
 var errUsage = errors.New(`usage: image save VERSION NAME:TAG FILE FOLDER
        image push [--plain-http] VERSION NAME:TAG FOLDER...
-       image check NAME...`)
+       image check NAME [NAME...]`)
 
 func main() {
 	if err := run(os.Args[1:], os.Stdout); err != nil {

@@ -25,6 +25,8 @@ type content struct {
 	variables []string
 	// files holds data split into files, for --to-dir.
 	files []client.TreeFile
+	// checked has the results of syntaxWarnings, by the name of each file.
+	checked map[string]checkedFile
 }
 
 // toContent validates a document and converts it to content.

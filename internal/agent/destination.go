@@ -17,6 +17,7 @@ import (
 )
 
 const (
+	anyMode       fs.FileMode = 0
 	defaultMode   fs.FileMode = 0o640
 	directoryMode fs.FileMode = 0o755
 )
@@ -71,9 +72,13 @@ func absolutePath(name string) (string, error) {
 	return strings.TrimSuffix(dir, "/") + "/" + name, err
 }
 
-// fileHasContent reports whether name is a regular file with these bytes.
-func fileHasContent(name string, data []byte) bool {
-	if info, err := os.Lstat(name); err != nil || !info.Mode().IsRegular() || info.Size() != int64(len(data)) {
+// fileHas reports whether name is a regular file with these bytes and permissions. mode may be anyMode.
+func fileHas(name string, data []byte, mode fs.FileMode) bool {
+	info, err := os.Lstat(name)
+	if err != nil || !info.Mode().IsRegular() || info.Size() != int64(len(data)) {
+		return false
+	}
+	if mode != anyMode && info.Mode().Perm() != mode {
 		return false
 	}
 	old, err := os.ReadFile(name)
@@ -84,13 +89,30 @@ func fileHasContent(name string, data []byte) bool {
 // inheritFrom, or defaultMode if there is none. A mode other than 0 overrides both modes.
 func stage(name string, data []byte, inheritFrom string, mode fs.FileMode) error {
 	return atomicfile.Stage(name, bytes.NewReader(data), func(file *os.File) error {
-		inherited := defaultMode
-		if old, err := os.Stat(inheritFrom); err == nil && old.Mode().IsRegular() {
-			inherited = old.Mode().Perm()
-			copyOwner(file, old)
-		}
-		return file.Chmod(cmp.Or(mode, inherited))
+		return inherit(file, inheritFrom, mode)
 	})
+}
+
+// writeUnsynced is stage for a file that needn't survive a power loss.
+func writeUnsynced(name string, data []byte, inheritFrom string, mode fs.FileMode) error {
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	if err = inherit(file, inheritFrom, mode); err == nil {
+		_, err = file.Write(data)
+	}
+	return cmp.Or(err, file.Close())
+}
+
+// inherit sets the owner and mode of a new file, as stage describes.
+func inherit(file *os.File, from string, mode fs.FileMode) error {
+	inherited := defaultMode
+	if old, err := os.Stat(from); err == nil && old.Mode().IsRegular() {
+		inherited = old.Mode().Perm()
+		copyOwner(file, old)
+	}
+	return file.Chmod(cmp.Or(mode, inherited))
 }
 
 // applyMode sets a file's permissions to mode, unless mode is 0.

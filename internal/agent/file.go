@@ -76,7 +76,7 @@ func resolve(name string, linksLeft *int) string {
 	return resolve(link, linksLeft)
 }
 
-func (f *file) hasContent(c *content) bool { return fileHasContent(f.path(), c.data) }
+func (f *file) hasContent(c *content) bool { return fileHas(f.path(), c.data, anyMode) }
 
 // replace writes the content to a temporary file in the same directory, and renames that over the destination.
 // check, which may be nil, and beforePublish run before the rename, and either can prevent it with an error.

@@ -66,7 +66,7 @@ func TestFallbackReplacesRecentFile(t *testing.T) {
 		a, err := build(Options{To: out, FirstRead: client.ReadOptions{StaleIfError: 24 * time.Hour}})
 		must(t, err)
 		err = a.receive(t.Context(), localReadResult(a, "", 1))
-		if err != nil || !fileHasContent(out, []byte("local")) {
+		if err != nil || !fileHas(out, []byte("local"), anyMode) {
 			t.Errorf("receive over a file %q = %v, want the file replaced", content, err)
 		}
 	}

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/conclave-dev/conclave/pkg/client"
@@ -10,17 +11,33 @@ import (
 // syntaxWarningsMax limits the warnings for one tree.
 const syntaxWarningsMax = 8
 
+// checkedFile is a file's value with its syntax error, or nil.
+type checkedFile struct {
+	value   []byte
+	mistake *document.DecodeError
+}
+
 // syntaxWarnings returns a warning for each file in c that doesn't parse, up to syntaxWarningsMax. A node serves
 // a single stored file without parsing it. The agent still delivers such a file, because it may be the program's
-// own template.
+// own template. It sets c.checked, so that the next call parses only the files that have changed.
 //
 // No warning names a field, because a saved copy doesn't record whether its keys are sensitive.
 func (a *Agent) syntaxWarnings(source client.CopySource, c *content) (warnings []string) {
+	var earlier map[string]checkedFile
+	if a.currentContent != nil {
+		earlier = a.currentContent.checked
+	}
+	c.checked = map[string]checkedFile{}
 	for _, file := range a.unparsedFiles(source, c) {
-		syntaxErr := new(document.Workspace).Mistake(file)
-		if syntaxErr != nil {
+		checked, isKnown := earlier[file.Key]
+		if !isKnown || !bytes.Equal(checked.value, file.Value) {
+			checked.mistake = new(document.Workspace).Mistake(file)
+		}
+		checked.value = file.Value // The earlier value would keep its whole document in memory.
+		c.checked[file.Key] = checked
+		if checked.mistake != nil {
 			warnings = append(warnings, fmt.Sprintf("%q doesn't parse as %s: %v; to reject such a file, use --check",
-				file.Key, document.FileFormat(file), syntaxErr.WithoutNames()))
+				file.Key, document.FileFormat(file), checked.mistake.WithoutNames()))
 		}
 		if len(warnings) == syntaxWarningsMax {
 			break

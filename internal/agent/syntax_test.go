@@ -56,6 +56,31 @@ func TestTheAgentWarnsOfEachBrokenFileOfATree(t *testing.T) {
 	}
 }
 
+func TestSyntaxWarningsParseOnlyChangedFiles(t *testing.T) {
+	a, err := build(Options{ToDir: t.TempDir()})
+	must(t, err)
+	warningsFor := func(first, last string) []string {
+		tree := &content{files: []client.TreeFile{
+			{Path: "a.yaml", Bytes: []byte(first)},
+			{Path: "b.yaml", Bytes: []byte(strings.Repeat("- 1\n", 1000))},
+			{Path: "c.yaml", Bytes: []byte(last)},
+		}}
+		defer func() { a.currentContent = tree }()
+		return a.syntaxWarnings(a.copies.source, tree)
+	}
+	for _, c := range []struct {
+		first, last string
+		want        int
+	}{{"[", "1", 1}, {"[", "[", 2}, {"1", "[", 1}, {"1", "1", 0}} {
+		if got := warningsFor(c.first, c.last); len(got) != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+	if got := testing.AllocsPerRun(1, func() { warningsFor("1", "1") }); got > 100 {
+		t.Errorf("unchanged files take %v allocations, as if they were parsed again", got)
+	}
+}
+
 func TestSyntaxWarningsNameNoField(t *testing.T) {
 	a, err := build(Options{ToDir: t.TempDir()})
 	must(t, err)

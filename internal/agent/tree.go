@@ -68,7 +68,7 @@ func (t *tree) resolveAndLock() (r resolvedTree, unlock func()) {
 func (t *tree) hasContent(c *content) bool {
 	r := resolvedTree{dir: t.path()}
 	for _, f := range c.files {
-		if !r.hasLink(f.Path) || !fileHasContent(r.join(currentLink, f.Path), f.Bytes) {
+		if !r.isCurrent(f, anyMode) {
 			return false
 		}
 	}
@@ -148,26 +148,52 @@ func (r resolvedTree) filesOf(version string) (paths []string) {
 	return paths
 }
 
-// writeVersion writes the files durably into a new hidden directory, and returns its name.
+// writeVersion writes the files durably into a new hidden directory, and returns its name. An unchanged file becomes a
+// hard link to that of the current version, so it is neither written nor synced again.
 func (r resolvedTree) writeVersion(files []client.TreeFile, mode fs.FileMode) (string, error) {
-	version := newTemporaryName()
-	if err := makeDirectories(r.join(version)); err != nil {
-		return "", err
-	}
-	for _, f := range files {
-		r.testHook()
-		name := r.join(version, f.Path)
-		if err := makeDirectories(filepath.Dir(name)); err != nil {
-			return "", err
+	version, err := r.fillNewDirectory(files, func(name string, f client.TreeFile) error {
+		// Some volumes have no hard links.
+		if r.isCurrent(f, mode) && os.Link(r.join(currentLink, f.Path), name) == nil {
+			return nil
 		}
 		// The new file inherits the owner of the visible file that it replaces, and without --mode its
 		// permissions.
-		if err := stage(name, f.Bytes, r.join(f.Path), mode); err != nil {
+		return stage(name, f.Bytes, r.join(f.Path), mode)
+	})
+	if err == nil {
+		r.syncDirectories(version, files)
+	}
+	return version, err
+}
+
+// isCurrent reports whether the program reads a file from the current version, with the same content and mode.
+func (r resolvedTree) isCurrent(f client.TreeFile, mode fs.FileMode) bool {
+	return r.hasLink(f.Path) && fileHas(r.join(currentLink, f.Path), f.Bytes, mode)
+}
+
+// fillNewDirectory creates a hidden directory, and returns its name. It calls create with the path of each file there.
+func (r resolvedTree) fillNewDirectory(
+	files []client.TreeFile, create func(name string, f client.TreeFile) error,
+) (string, error) {
+	top := newTemporaryName()
+	if err := makeDirectories(r.join(top)); err != nil {
+		return "", err
+	}
+	lastDir := ""
+	for _, f := range files {
+		r.testHook()
+		name := r.join(top, f.Path)
+		if dir := filepath.Dir(name); dir != lastDir {
+			if err := makeDirectories(dir); err != nil {
+				return "", err
+			}
+			lastDir = dir
+		}
+		if err := create(name, f); err != nil {
 			return "", err
 		}
 	}
-	r.syncDirectories(version, files)
-	return version, nil
+	return top, nil
 }
 
 // syncDirectories syncs top and each directory below it that leads to one of the files.
@@ -182,9 +208,12 @@ func (r resolvedTree) syncDirectories(top string, files []client.TreeFile) {
 }
 
 // writePreview builds a hidden directory for --check that looks like the tree after the change, and returns its name.
-// It has the new files, and links to the foreign files, which the new files may include.
+// It has the new files, and links to the foreign files, which the new files may include. Even unchanged files are
+// copies, because the check may modify them. Nothing is synced, because no program starts from a preview.
 func (r resolvedTree) writePreview(files []client.TreeFile, mode fs.FileMode) (string, error) {
-	preview, err := r.writeVersion(files, mode)
+	preview, err := r.fillNewDirectory(files, func(name string, f client.TreeFile) error {
+		return writeUnsynced(name, f.Bytes, r.join(f.Path), mode)
+	})
 	if err != nil {
 		return "", err
 	}

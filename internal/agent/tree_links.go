@@ -32,8 +32,10 @@ func (r resolvedTree) checkConflicts(files []client.TreeFile) error {
 	if exists(r.join(currentLink)) && !temporaryName.MatchString(version) {
 		return fmt.Errorf("%s belongs to another program, such as the kubelet; choose another --to-dir", r.join(currentLink))
 	}
+	isChecked := map[string]bool{".": true}
 	for _, f := range files {
-		for dir := filepath.Dir(f.Path); dir != "."; dir = filepath.Dir(dir) {
+		for dir := filepath.Dir(f.Path); !isChecked[dir]; dir = filepath.Dir(dir) {
+			isChecked[dir] = true
 			if exists(r.join(dir)) && !isDirectory(r.join(dir)) && !r.hasLink(dir) {
 				return fmt.Errorf("%s is a file or a link, but %q needs a directory there; remove it, or rename the key",
 					r.join(dir), f.Path)
@@ -56,6 +58,9 @@ func (r resolvedTree) checkConflicts(files []client.TreeFile) error {
 func (r resolvedTree) publish(version string, files []client.TreeFile) error {
 	var linkAfterSwitch []string
 	for _, f := range files {
+		if r.hasLink(f.Path) {
+			continue
+		}
 		if r.changesKind(f.Path) {
 			linkAfterSwitch = append(linkAfterSwitch, f.Path)
 		} else if err := r.link(f.Path); err != nil {
@@ -169,7 +174,7 @@ func (r resolvedTree) removeOtherVersions() {
 func (r resolvedTree) unlinkIfDead(path string) {
 	info, err := os.Stat(r.join(path))
 	leadsToFile := err == nil && !info.IsDir()
-	if !r.hasLink(path) || leadsToFile {
+	if leadsToFile || !r.hasLink(path) {
 		return
 	}
 	r.testHook()

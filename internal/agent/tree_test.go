@@ -117,6 +117,33 @@ func TestTreeStaysCompleteAfterKillAtEveryStep(t *testing.T) {
 	}
 }
 
+func TestATreeUpdateWritesOnlyWhatChanged(t *testing.T) {
+	dir := t.TempDir()
+	stat := func(path string) fs.FileInfo {
+		info, err := os.Stat(dir + "/" + path)
+		must(t, err)
+		return info
+	}
+	// The check modifies its preview, which must not reach the files that the program reads.
+	a := treeAgent(t, Options{ToDir: dir})
+	a.check = []string{"sh", "-c", `echo litter >> "$0/d/same"`, "{}"}
+	must(t, offer(t, a, archive(t, files{"changed": "1", "d/same": "1", "damaged": "1"})))
+	same, changed := stat("d/same"), stat("changed")
+	writeFiles(t, dir, files{"damaged": "9"})
+	next := files{"changed": "2", "d/same": "1", "damaged": "1"}
+	must(t, offer(t, a, archive(t, next)))
+	expectFiles(t, dir, next)
+	if !os.SameFile(same, stat("d/same")) || os.SameFile(changed, stat("changed")) {
+		t.Error("want a new file only for the changed key")
+	}
+
+	next["changed"] = "3"
+	must(t, offer(t, treeAgent(t, Options{ToDir: dir, Mode: "0604"}), archive(t, next)))
+	if got := stat("d/same").Mode(); got != 0o604 {
+		t.Errorf("an unchanged file has the mode %v, want the new --mode", got)
+	}
+}
+
 func TestTheCheckSeesTheNewTreeWithForeignFiles(t *testing.T) {
 	dir, foreign := t.TempDir(), files{"mime.types": "f", "d/local": "f", "other/x": "f"}
 	writeFiles(t, dir, foreign)

@@ -130,8 +130,8 @@ func runCheck(ctx context.Context, env *command.Env, opts *checkOptions) error {
 	if err != nil {
 		return err
 	}
-	input.checkNames(opts.namespace)
-	r := &checkRun{env: env, opts: opts, input: input}
+	r := &checkRun{env: env, opts: opts, input: input, names: newNameCheck(input, opts)}
+	input.checkNames(r.names)
 	if !opts.syntaxOnly {
 		if r.client, err = env.Open(); err != nil {
 			return err

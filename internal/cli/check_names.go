@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/format/exchange"
+	"github.com/conclave-dev/conclave/internal/format/layered"
 	"github.com/conclave-dev/conclave/internal/remedy"
 )
 
@@ -15,12 +16,11 @@ import (
 // declared elsewhere, so its name is a mistake only if it looks like a typo of one in the input.
 
 // checkNames records each unmatched name as the error of its resource, unless the input already has an error.
-func (in *checkInput) checkNames(namespace string) {
+func (in *checkInput) checkNames(n nameCheck) {
 	if slices.ContainsFunc(in.Sets, func(set exchange.DeclaredSet) bool { return set.Err != nil }) ||
 		slices.ContainsFunc(in.Consumers, func(c exchange.Consumer) bool { return c.Err != nil }) {
 		return // Its keys or layers may be unknown.
 	}
-	n := nameCheck{in, namespace}
 	for i, set := range in.Sets {
 		in.Sets[i].Err = n.checkSet(set)
 	}
@@ -31,21 +31,68 @@ func (in *checkInput) checkNames(namespace string) {
 
 // nameCheck looks names up in the input. namespace applies to the resources that name none.
 type nameCheck struct {
-	*checkInput
-	namespace string
+	namespace   string
+	byNamespace map[string]*declaredNames
+	// hasNoStore is set for --syntax-only. A store knows better whether a layer was left empty on purpose.
+	hasNoStore bool
 }
 
-func (n nameCheck) isSame(a, b string) bool { return cmp.Or(a, n.namespace) == cmp.Or(b, n.namespace) }
+// declaredNames has what the input declares in one store namespace.
+type declaredNames struct {
+	// channels has the folders of each ConfigChannel, by its name. channelNames has the order of the input.
+	channels     map[string][]string
+	channelNames []string
+	// layers is like channels, but has no folder for a ConfigChannel with a prefix.
+	layers map[string][]string
+	// files is the set of keys that the ConfigSets declare or import, without those of their Secrets.
+	files map[string]bool
+	// rolledOut has the folders of all ConfigChannels, and read those of the ConfigExports too.
+	rolledOut, read []string
+	// keysByPrefix has the keys of the ConfigSets, with those of their Secrets.
+	keysByPrefix map[string]layered.SortedKeys
+}
 
-// channels returns the folders of each ConfigChannel of a store namespace, by its name.
-func (n nameCheck) channels(namespace string) map[string][]string {
-	all := map[string][]string{}
-	for _, c := range n.Consumers {
-		if c.Kind == "ConfigChannel" && n.isSame(c.Namespace, namespace) {
-			all[c.Name] = foldersOf(c)
+func newNameCheck(in *checkInput, opts *checkOptions) nameCheck {
+	n := nameCheck{namespace: opts.namespace, byNamespace: map[string]*declaredNames{}, hasNoStore: opts.syntaxOnly}
+	for _, set := range in.Sets {
+		names, keys := n.in(set.Namespace), keysOf(set)
+		for _, key := range keys {
+			names.files[key] = true
+		}
+		for _, key := range set.SecretKeys {
+			keys = append(keys, set.Prefix+key)
+		}
+		names.keysByPrefix[set.Prefix] = append(names.keysByPrefix[set.Prefix], keys...)
+	}
+	for _, names := range n.byNamespace {
+		for _, keys := range names.keysByPrefix {
+			slices.Sort(keys)
 		}
 	}
-	return all
+	for _, c := range in.Consumers {
+		names := n.in(c.Namespace)
+		if c.Kind == "ConfigChannel" {
+			names.channels[c.Name], names.layers[c.Name] = foldersOf(c), c.Layers
+			names.channelNames = append(names.channelNames, c.Name)
+			names.rolledOut = append(names.rolledOut, foldersOf(c)...)
+		}
+		if leavesLayersToChannel := c.Kind == "ConfigExport" && c.Channel != "" && c.Prefix == ""; !leavesLayersToChannel {
+			names.read = append(names.read, foldersOf(c)...)
+		}
+	}
+	return n
+}
+
+// in returns the names of a store namespace, which may be "".
+func (n nameCheck) in(namespace string) *declaredNames {
+	namespace = cmp.Or(namespace, n.namespace)
+	if n.byNamespace[namespace] == nil {
+		n.byNamespace[namespace] = &declaredNames{
+			channels: map[string][]string{}, layers: map[string][]string{},
+			files: map[string]bool{}, keysByPrefix: map[string]layered.SortedKeys{},
+		}
+	}
+	return n.byNamespace[namespace]
 }
 
 func foldersOf(c exchange.Consumer) []string {
@@ -57,12 +104,12 @@ func foldersOf(c exchange.Consumer) []string {
 
 // checkChannel returns an error if a field's channel isn't in the input, and looks like a typo of one that is.
 func (n nameCheck) checkChannel(field, namespace, name string) error {
-	if _, exists := n.channels(namespace)[name]; exists || name == "" {
+	if _, exists := n.in(namespace).channels[name]; exists || name == "" {
 		return nil
 	}
-	for _, c := range n.Consumers {
-		if c.Kind == "ConfigChannel" && n.isSame(c.Namespace, namespace) && remedy.IsTypo(name, c.Name) {
-			return fmt.Errorf("%s names the channel %s, which isn't in the input; did you mean %s?", field, name, c.Name)
+	for _, other := range n.in(namespace).channelNames {
+		if remedy.IsTypo(name, other) {
+			return fmt.Errorf("%s names the channel %s, which isn't in the input; did you mean %s?", field, name, other)
 		}
 	}
 	return nil
@@ -70,21 +117,13 @@ func (n nameCheck) checkChannel(field, namespace, name string) error {
 
 // lacks reports whether a ConfigSet of the input owns a key or a folder, and has no key that is or lies in it.
 func (n nameCheck) lacks(namespace, name string) (isOwned bool) {
-	matches := func(key string) bool {
-		return key == name || (strings.HasSuffix(name, "/") && strings.HasPrefix(key, name))
-	}
-	for _, set := range n.Sets {
-		if !n.isSame(set.Namespace, namespace) || !strings.HasPrefix(name, set.Prefix) {
-			continue
-		}
-		keys := keysOf(set)
-		for _, key := range set.SecretKeys {
-			keys = append(keys, set.Prefix+key)
-		}
-		if slices.ContainsFunc(keys, matches) {
+	byPrefix := n.in(namespace).keysByPrefix
+	for end := range len(name) + 1 {
+		keys, isPrefix := byPrefix[name[:end]]
+		if keys.Has(name) || (strings.HasSuffix(name, "/") && keys.HasUnder(name)) {
 			return false
 		}
-		isOwned = true
+		isOwned = isOwned || isPrefix
 	}
 	return isOwned
 }
@@ -106,18 +145,10 @@ func (n nameCheck) checkSet(set exchange.DeclaredSet) error {
 	overlapsSet := func(folder string) bool {
 		return strings.HasPrefix(folder, set.Prefix) || strings.HasPrefix(set.Prefix, folder)
 	}
-	if folders, exists := n.channels(set.Namespace)[set.WaitFor]; exists && !slices.ContainsFunc(folders, overlapsSet) {
+	if folders, exists := n.in(set.Namespace).channels[set.WaitFor]; exists && !slices.ContainsFunc(folders, overlapsSet) {
 		err = fmt.Errorf("spec.waitFor names ConfigChannel %s, which doesn't roll out prefix %q; correct it", set.WaitFor, set.Prefix)
 	}
-	var read []string
-	hasChannel := false
-	for _, c := range n.Consumers {
-		leavesLayersToChannel := c.Kind == "ConfigExport" && c.Channel != "" && c.Prefix == ""
-		if n.isSame(c.Namespace, set.Namespace) && !leavesLayersToChannel {
-			read = append(read, foldersOf(c)...)
-			hasChannel = hasChannel || (c.Kind == "ConfigChannel" && slices.ContainsFunc(foldersOf(c), overlapsSet))
-		}
-	}
+	read, hasChannel := n.in(set.Namespace).read, slices.ContainsFunc(n.in(set.Namespace).rolledOut, overlapsSet)
 	for i, entry := range set.Imports {
 		field := fmt.Sprintf("spec.imports[%d]", i)
 		folder := set.Prefix + entry.Prefix
@@ -126,13 +157,18 @@ func (n nameCheck) checkSet(set exchange.DeclaredSet) error {
 				field, folder))
 		}
 		err = cmp.Or(err, n.checkChannel(field, entry.Namespace, entry.Channel),
-			n.checkFiles(field, entry.Namespace, n.channels(entry.Namespace)[entry.Channel], entry.Keys))
+			n.checkFiles(field, entry.Namespace, n.in(entry.Namespace).channels[entry.Channel], entry.Keys))
 	}
 	return err
 }
 
 func (n nameCheck) checkConsumer(c exchange.Consumer) error {
 	if c.Kind == "ConfigChannel" {
+		for _, layer := range c.Layers {
+			if n.hasNoStore && n.lacks(c.Namespace, layer) {
+				return fmt.Errorf("spec.layers names the folder %q, which has no keys; correct it, or add a file", layer)
+			}
+		}
 		return n.checkChannel("spec.after", c.Namespace, c.Channel)
 	}
 	err := n.checkChannel("spec.source.channel", c.Namespace, c.Channel)
@@ -141,7 +177,7 @@ func (n nameCheck) checkConsumer(c exchange.Consumer) error {
 	}
 	folders := foldersOf(c)
 	if c.Channel != "" && c.Prefix == "" && len(c.Layers) == 0 {
-		return n.checkFiles("spec.source.keys", c.Namespace, n.channels(c.Namespace)[c.Channel], c.Files)
+		return n.checkFiles("spec.source.keys", c.Namespace, n.in(c.Namespace).channels[c.Channel], c.Files)
 	}
 	for i, folder := range folders {
 		mayBeEmpty := i == 0 && len(c.Files) > 0 // The overlays may have all the files.

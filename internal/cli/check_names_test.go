@@ -41,9 +41,11 @@ func TestCheckFindsUnmatchedNames(t *testing.T) {
 		{"[kafka.yaml, app.yaml]", "[kafka.yaml, app.yml]", `ConfigExport web: spec.source.keys names the file "app.yml"`},
 		{"overlays: [app/prod/]", "overlays: [app/prd/]", `ConfigExport live: spec.source names the folder "app/prd/"`},
 		{"{prefix: app/, layers: [app/base/, app/prod/]", "{prefix: other/", "which doesn't roll out prefix"},
+		{"app/staging/]", "app/stage/]", `ConfigChannel staging: spec.layers names the folder "app/stage/"`},
 
 		// Other manifests may have these.
 		{"", "", ""},
+		{"app/staging/]", "app/staging/, shared/]", ""},
 		{"waitFor: prod", "waitFor: prod-eu", ""},
 		{"channel: prod", "channel: manual", ""},
 		{"overlays: [app/prod/], keys: [app.yaml]", "overlays: [shared/], keys: [app.yaml, more.yaml]", ""},

@@ -97,7 +97,7 @@ func (p *prediction) checkFile(stored *document.Part, file *File) {
 	if file.SkipSyntax {
 		return
 	}
-	mistakes := exchange.CheckKey(file.Key, file.Value, file.MediaType)
+	mistakes := exchange.CheckKey(p.workspace, file.Key, file.Value, file.MediaType)
 	p.broken[file.Key] = len(mistakes) > 0 && p.finder.Workspace.Mistake(file.Part) != nil
 	for _, mistake := range mistakes {
 		if p.env.Hides(file.Key) {

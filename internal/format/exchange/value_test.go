@@ -12,12 +12,12 @@ import (
 func TestCheckKeyReportsWhatNodesRefuse(t *testing.T) {
 	deep := strings.Repeat("[", 65) + strings.Repeat("]", 65)
 	for _, value := range []string{"{{ x }}", "!Ref x", ".inf", "!!binary AA==", "{<<: 1}", "1.0e+999", "&a [*a]", deep} {
-		if got := CheckKey("k", []byte("a: 0755\nb: "+value), yamlType); len(got) != 2 || got[1].Line != 2 {
+		if got := CheckKey(new(document.Workspace), "k", []byte("a: 0755\nb: "+value), yamlType); len(got) != 2 || got[1].Line != 2 {
 			t.Errorf("%s: got %v, want a second warning, for line 2", value, got)
 		}
 	}
 	for _, value := range []string{"1e999", deep, "[1,]"} {
-		if got := CheckKey("k", []byte("\n"+value), jsonType); len(got) != 1 || got[0].Line != 2 {
+		if got := CheckKey(new(document.Workspace), "k", []byte("\n"+value), jsonType); len(got) != 1 || got[0].Line != 2 {
 			t.Errorf("%s: got %v, want one warning for line 2", value, got)
 		}
 	}
@@ -56,7 +56,7 @@ func TestLostCharactersWarn(t *testing.T) {
 
 func TestCheckKeyWarnsOfOctalByFileName(t *testing.T) {
 	for key, want := range map[string]int{"a.yaml": 1, "a.txt": 0} {
-		if got := CheckKey(key, []byte("mode: 0755\n"), "text/plain"); len(got) != want {
+		if got := CheckKey(new(document.Workspace), key, []byte("mode: 0755\n"), "text/plain"); len(got) != want {
 			t.Errorf("%s: got %v, want %d warnings", key, got, want)
 		}
 	}
@@ -75,7 +75,7 @@ func TestCheckKeyQuotesNoValue(t *testing.T) {
 		{".env", "", "hush it\n"},
 		{"a.properties", "", "hush=\\u12\n"},
 	} {
-		got := CheckKey(c.key, []byte(c.value), c.mediaType)
+		got := CheckKey(new(document.Workspace), c.key, []byte(c.value), c.mediaType)
 		if len(got) != 1 || strings.Contains(got[0].WithoutNames().Reason, "hush") {
 			t.Errorf("%s %q: got %v", c.key, c.value, got)
 		}

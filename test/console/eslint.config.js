@@ -20,13 +20,6 @@ export default [
     files: ['internal/**/*.js'],
     rules: {
       'no-console': 'error',
-      'no-restricted-syntax': ['error', {
-        selector: String.raw`TemplateElement[value.raw=/\n( |\x2f[\x2f*])/]`,
-        message: 'The server strips indentation and comment lines, also inside a template literal.',
-      }, {
-        selector: String.raw`Literal[raw=/@type |; \x2f\x2f /], TemplateElement[value.raw=/@type |; \x2f\x2f /]`,
-        message: 'The server may strip this text as a comment.',
-      }],
       'no-restricted-properties': ['error', ...['innerHTML', 'outerHTML', 'insertAdjacentHTML'].map(
         (property) => ({ property, message: 'Build elements with lib/dom.js, so that text stays text.' }))],
     },

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"net/http"
 	"path"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -45,43 +44,10 @@ type asset struct {
 	plain, compressed []byte
 }
 
-// wholeLineComment matches a // comment or a JSDoc comment that shares no line with code. ESLint forbids
-// such text inside a template literal.
-var wholeLineComment = regexp.MustCompile(`(?m)^ *(//.*|/\*\*([^*]|\*+[^*/])*\*+/)$`)
-
-// stripComments removes a script's whole-line comments, which browsers don't need. It keeps their line
-// breaks, so that line numbers match the source.
-func stripComments(script []byte) []byte {
-	newline := []byte("\n")
-	return wholeLineComment.ReplaceAllFunc(script, func(comment []byte) []byte {
-		return bytes.Repeat(newline, bytes.Count(comment, newline))
-	})
-}
-
-// unneeded matches indentation, and a type annotation within a line. ESLint forbids such text inside a literal.
-var unneeded = regexp.MustCompile(`(?m)^ +|/\*\* @type [^*\n]*\*/ ?`)
-
-// trailingComment matches a semicolon and the comment after it. ESLint forbids such text inside a literal.
-var trailingComment = regexp.MustCompile(`; // .*`)
-
-// styleComment matches indentation, and a CSS comment that ends its line.
-var styleComment = regexp.MustCompile(`(?m)^ +| ?/\*[^*\n]*\*/$`)
-
-// shrink removes from a script or a style sheet what browsers don't need. Line numbers stay as in the source.
-func shrink(name string, text []byte) []byte {
-	switch path.Ext(name) {
-	case ".js":
-		return unneeded.ReplaceAll(trailingComment.ReplaceAll(stripComments(text), []byte(";")), nil)
-	case ".css":
-		return styleComment.ReplaceAll(text, nil)
-	}
-	return text
-}
-
 // assets maps URL paths to files. It compresses them at the first request.
 var assets = sync.OnceValues(func() (map[string]*asset, error) {
 	all := map[string]*asset{}
-	zip, _ := gzip.NewWriterLevel(nil, gzip.BestCompression) // The level is valid.
+	zip := gzip.NewWriter(nil)
 	err := fs.WalkDir(static, "static", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
@@ -90,7 +56,6 @@ var assets = sync.OnceValues(func() (map[string]*asset, error) {
 		if err != nil {
 			return err
 		}
-		plain = shrink(name, plain)
 		var compressed bytes.Buffer
 		zip.Reset(&compressed)
 		_, _ = zip.Write(plain) // A bytes.Buffer never fails.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/format/effective"
 	"github.com/conclave-dev/conclave/internal/format/filepatch"
 )
 
@@ -73,7 +74,7 @@ func (p *preview) showFirst(changes []fileChange) error {
 
 // urgency ranks a change for showFirst. A higher number comes first.
 func (c *fileChange) urgency() int {
-	wasTakenBack := func(w channelWarning) bool { return w.Kind == warningWithdrawn || w.Kind == warningUndone }
+	wasTakenBack := func(mark effective.Mark) bool { return mark.Release != "" }
 	switch {
 	case c.MergeError != "":
 		return 3

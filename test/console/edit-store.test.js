@@ -230,12 +230,3 @@ test('typed text is stored in the ISO 8859-1 that its type declares, and other b
   assert.throws(() => storedValue({ key: 'k', kind: 'edit', value: value('5 €') }), /has no €/);
   assert.equal(storedValue({ key: 'k', kind: 'revert', value: value('Müller') }).text, 'Müller');
 });
-
-test("the node's messages lose the advice that only a program can follow", () => {
-  for (const [detail, want] of [
-    ['the token is unknown. Send a valid token as Authorization: Bearer TOKEN.', 'the token is unknown.'],
-    ['history starts at revision 9. Use oldestRevision or later. To keep more, raise the history limits in /v1/settings.', 'history starts at revision 9.'],
-    ['rules[2]: who[0]: "bob" is not a subject', 'rule 3: subject 1: "bob" is not a subject'],
-    ['key "a.b" is too large. Split it into smaller values or requests.', 'key "a.b" is too large. Split it into smaller values or requests.'],
-  ]) assert.equal(new Problem({ status: 400, title: '', detail }).message, want);
-});

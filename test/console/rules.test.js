@@ -55,7 +55,10 @@ test('a mistake keeps the form, and names stay text', async (t) => {
   await click(page, 'Add rule');
   await page.getByLabel('Who').fill('ci');
   await click(page, 'Review');
-  await see(page, '"ci" is not a subject');
+  await see(page, 'rule 1: subject 1: "ci" is not a subject');
+  await page.getByLabel('Who').fill('who[0]');
+  await click(page, 'Review');
+  await see(page, 'subject 1: "who[0]" is not a subject');
   await page.getByLabel('Who').fill('token:ci');
   await page.getByLabel('All keys').uncheck();
   await page.getByLabel('Keys, and prefixes').fill(markup);

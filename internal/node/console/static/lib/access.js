@@ -75,7 +75,22 @@ export function writeRules(namespace, rules, etag, dryRun = false) {
     'Content-Type': 'application/json', ...(etag === '"0"' ? { 'If-None-Match': '*' } : { 'If-Match': etag })
   };
   return request(pathOf(namespace),
-    { method: 'PUT', headers, query: dryRun ? { 'dry-run': 1 } : {}, body: JSON.stringify(rules) });
+    { method: 'PUT', headers, query: dryRun ? { 'dry-run': 1 } : {}, body: JSON.stringify(rules) })
+    .catch((error) => Promise.reject(Object.assign(error, { message: numberItems(error.message) })));
+}
+
+/** @type {Record<string, string>} */
+const ITEM_NAMES = {
+  rules: 'rule', tokens: 'token', keys: 'key', may: 'right', who: 'subject', sensitive: 'sensitive prefix',
+};
+
+/**
+ * Names the items in an error about an access document as the page does: rules[2] is rule 3. Quoted text stays.
+ * @param {string} message
+ */
+function numberItems(message) {
+  return message.replace(/"(?:[^"\\]|\\.)*"|\b(rules|tokens|keys|may|who|sensitive)\[(\d+)\]/g,
+    (text, list, index) => (list ? `${ITEM_NAMES[list]} ${Number(index) + 1}` : text));
 }
 
 /**

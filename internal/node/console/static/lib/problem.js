@@ -1,16 +1,27 @@
 // The error that the console shows for a failed request.
 
-/** Matches a sentence of a node's remedy that only a client of the API can follow. */
-const API_ADVICE = / (?=GET|Send|Use|Read|Retry|Wait|Fix|Replace|Raise|Lower|To keep)(?:[^.]|\.\S)*(?:\/v1\/|Authorization:|oldestRevision|ETag|Idempotency-Key|Retry-After|consistency=|with PUT)(?:[^.]|\.\S)*\./g;
+/** Matches a route, a header or a parameter. Only a client of the API can follow advice that names one. */
+const API_WORDS = /\/v1\/|\/openapi|Authorization:|ETag|Retry-After|Allow header|Idempotency-Key|Conclave-[A-Z]|oldestRevision|requestId|consistency=|with PUT/;
 
-/** @type {Record<string, string>} */
-const ITEM_NAMES = { who: 'subject', sensitive: 'sensitive prefix' };
+/** The console's remedies for the errors whose own remedy names a route. @type {Record<string, string>} */
+const REMEDIES = {
+  internal: "An admin finds the cause in the node's log. Check the stored value before you repeat a write.",
+  pruned: 'Choose a later revision. To keep more history, an admin can use "conclave settings set".',
+  quota_exceeded: 'Delete keys or releases, or ask an admin to raise the quota with "conclave settings set".',
+  schema_violation: 'Correct the value, or change its schema under Schemas.',
+  too_many: 'Delete the unused ones.',
+};
 
-/** Rewrites a message of the node in the words of the console, which counts rules from 1. @param {string} detail */
-function inConsoleWords(detail) {
-  const numbered = detail.replace(/\b(rule|token|key|who|sensitive)s?\[(\d+)\]/g, (_, list, index) =>
-    `${ITEM_NAMES[list] ?? list} ${Number(index) + 1}`);
-  return numbered.replace(API_ADVICE, '').replace(/; send Authorization: Bearer TOKEN/, '');
+/**
+ * Replaces the advice in a message of the node that only a client of the API can follow. A sentence with quotes stays,
+ * because those hold a user's text.
+ * @param {string} detail @param {string} code
+ */
+function inConsoleWords(detail, code) {
+  const [cause, ...advice] = detail.replace('; send Authorization: Bearer TOKEN', '').split(/(?<=\.) (?=[A-Z])/);
+  if (code === 'internal') return REMEDIES.internal; // Its detail has no cause.
+  const kept = advice.filter((sentence) => sentence.includes('"') || !API_WORDS.test(sentence));
+  return [cause, ...kept, kept.length < advice.length && REMEDIES[code]].filter(Boolean).join(' ');
 }
 
 /**
@@ -24,7 +35,7 @@ export class Problem extends Error {
    *   harms?: {message: string}[], digest?: string}} body
    */
   constructor(body) {
-    super(inConsoleWords(body.detail ?? ''), { cause: body.cause });
+    super(inConsoleWords(body.detail ?? '', body.code ?? ''), { cause: body.cause });
     this.status = body.status;
     this.title = body.title;
     this.code = body.code;

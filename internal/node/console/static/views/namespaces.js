@@ -75,7 +75,10 @@ export function welcome(caller, signal) {
     emptyState('pulse', 'No recent changes', 'Changes to the keys that you may read appear here as they happen.'));
   const start = () => emptyState('layers', 'The store is empty',
     'The first key creates its namespace. Write one here, or from a shell and watch it appear.',
-    command(`printf hello | curl -T - -H 'Content-Type: text/plain' ${new URL('../v1/kv/demo/greeting', location.href)}`),
+    // A closed store refuses a request without credentials.
+    command(caller.mode === 'enforced'
+      ? 'conclave put demo greeting --value hello'
+      : `printf hello | curl -T - -H 'Content-Type: text/plain' ${new URL('../v1/kv/demo/greeting', location.href)}`),
     h('div', { class: 'row' },
       button('Create the first key', askForName, 'primary'), linkButton('See how Raft works', '#/tour')));
   if (scopes(caller, 'write').length > 0) {

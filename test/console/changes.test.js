@@ -94,10 +94,11 @@ test('the tray survives a reload, shows findings and conflicts, and publishes on
   await commit(cluster, 'tray', { raced: 'theirs' });
   await page.reload();
   await click(page, 'Review 4 changes');
-  for (const text of ['ConfigSet tray/app manages this key', 'Someone else wrote this key first', 'theirs', 'This would harm readers in line 1']) await see(tray(page), text);
+  for (const text of ['ConfigSet tray/app manages this key', 'Someone else wrote this key first', 'theirs', 'Invalid syntax in line 1']) await see(tray(page), text);
   await checkAccessible(page);
   await click(page, 'Keep my version');
-  await see(tray(page), 'Schema violation');
+  // The node looks for harm only in a write whose conditions hold.
+  for (const text of ['Schema violation', 'This would harm readers in line 1']) await see(tray(page), text);
   assert.ok(await control(page, 'Publish').isDisabled());
   await page.getByRole('checkbox', { name: 'limit.json' }).uncheck();
   await control(page, 'Publish anyway').waitFor();
@@ -243,7 +244,6 @@ test('a token for one prefix expires in the open tray, and a new one publishes',
   await click(page, 'Review 1 change');
   await see(tray(page), 'Checks passed');
   await expireTokens(cluster, 'first');
-  await click(page, 'Publish');
   await click(tray(page), 'Sign in');
   await page.getByLabel('Token', { exact: true }).fill(await createToken(cluster, 'second'));
   await page.keyboard.press('Enter');

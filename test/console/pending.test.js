@@ -43,6 +43,31 @@ test('two reverts of one file both count, and an edit starts from the stored fil
   assert.equal(await text('reverts/app.yaml'), 'a: 4\nb: 5\n');
 });
 
+test('a revert joins a pending edit of other lines, and asks before it replaces one of the same line', async (t) => {
+  await commit(cluster, 'joined', { 'app.yaml': 'a: 1\nb: 1\n' });
+  const revision = await commit(cluster, 'joined', { 'app.yaml': 'a: 2\nb: 1\n' });
+  const page = await visit(t, '#/edit/joined/app.yaml');
+  async function editAndRevert(typed) {
+    await go(page, '#/edit/joined/app.yaml');
+    await editor(page).fill(typed);
+    await click(page, 'Add to changes');
+    await editor(page).waitFor({ state: 'detached' });
+    await go(page, '#/?namespace=joined');
+    await click(page, `Revert revision ${revision}`);
+  }
+  await editAndRevert('a: typed\nb: 1\n');
+  await see(page.getByRole('dialog', { name: 'Replace your pending change?' }), 'typed');
+  await click(page, 'Cancel');
+  await editAndRevert('a: 2\nb: typed\n');
+  await see(tray(page), 'Checks passed');
+  await commit(cluster, 'joined', { 'app.yaml': 'a: 2\nb: 1\nc: 1\n' });
+  // The open tray notices the conflict by itself.
+  await see(tray(page), 'repeat each of your changes of this key');
+  await click(tray(page), 'Keep my version');
+  await publish(page);
+  assert.equal(await text('joined/app.yaml'), 'a: 1\nb: typed\n');
+});
+
 test('the editor follows a merge in the tray, and discarding after a conflict empties the tray', async (t) => {
   await put(cluster, 'merge/app', 'a=1\n\nb=1\n');
   const page = await visit(t, '#/edit/merge/app');
@@ -50,7 +75,7 @@ test('the editor follows a merge in the tray, and discarding after a conflict em
   await click(page, 'Review');
   await see(tray(page), 'Checks passed');
   await put(cluster, 'merge/app', 'a=theirs\n\nb=1\n');
-  await click(tray(page), 'Publish');
+  await control(tray(page), 'Publish').dispatchEvent('click'); // The tray may have noticed already, and disabled it.
   await click(tray(page), 'Merge both');
   await holds(page, 'a=theirs\n\nb=mine\n');
   await publish(page);
@@ -61,7 +86,9 @@ test('the editor follows a merge in the tray, and discarding after a conflict em
   await replaceText(page, 'mine', 'second');
   await page.keyboard.press('Control+s');
   await pending(page).waitFor();
+  await see(page, 'Ready to publish');
   await put(cluster, 'merge/app', 'other');
+  await see(page, 'The stored key differs');
   await click(page, 'Discard my edit');
   await click(page, 'Discard');
   await pending(page).waitFor({ state: 'hidden' });

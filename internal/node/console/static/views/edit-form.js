@@ -318,9 +318,10 @@ export class Editor {
       this.load({ key, type: theirs.type, text: theirs.text ?? '', base: theirs });
       toast(`The editor now shows revision ${revision}`);
     } else {
-      // A conflict. saveDraft draws its panel.
+      // A conflict. saveDraft draws its panel, and a new check replaces "Ready to publish".
       this.theirs = theirs;
       this.saveDraft();
+      this.changed();
     }
   }
 

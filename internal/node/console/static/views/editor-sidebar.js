@@ -60,7 +60,8 @@ export class EditorSidebar {
         .flatMap((schema) => schema ?? []);
     }
     return liveView(signal, load, (schemas) => (schemas.length === 0
-      ? h('p', { class: 'muted small' }, 'None applies. ',
+      ? h('p', { class: 'muted small' }, 'None is attached to this key. ',
+        "If it overrides a file of another layer, that file's schema checks the merged result. ",
         may(caller, 'schemas', key) && h('a', { href: link('schemas', namespace, key, { new: '1' }) }, 'Attach one'))
       : schemas.map(({ prefix, text }) => h('div', {},
         h('a', { class: 'small', href: link('schemas', namespace, prefix) }, prefix ? bidiText(prefix) : 'All keys'),

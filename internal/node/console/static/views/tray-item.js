@@ -96,9 +96,11 @@ function conflict(item, theirs) {
   // do.
   const repeatable = Boolean(item.reverts) || item.kind === 'promotion';
   const text = repeatable ? undefined : mergedText(base, value, theirs);
+  // An item that was built on another one may also hold typed text.
+  const toRepeat = item.over ? 'each of your changes of this key' : `the ${item.reverts ? 'revert' : item.kind}`;
   return h('section', { 'class': 'stack tight', 'aria-label': `Conflict in ${key}` },
     notice('danger', `Someone else ${theirs ? 'wrote' : 'deleted'} this key first`,
-      repeatable && h('p', {}, `To get both changes, keep their version and repeat the ${item.reverts ? 'revert' : item.kind}.`),
+      repeatable && h('p', {}, `To get both changes, keep their version and repeat ${toRepeat}.`),
       h('div', { class: 'row' },
         text !== undefined && button('Merge both', () => edits.rebase(item, theirs, text)),
         button('Keep my version', () => edits.rebase(item, theirs)),

@@ -53,6 +53,8 @@ class Drawer {
   caller;
   /** What each environment gets from the ticked items, once they are checked. @type {HTMLElement | undefined} */
   previews;
+  // Whether the footer shows an error instead of the check result.
+  showsFailure = false;
   namespaces = h('div', { class: 'row' });
   list = h('div', { class: 'stack drawer-body' });
   status = h('div', { role: 'status', class: 'stack tight' });
@@ -97,14 +99,14 @@ class Drawer {
       const previous = seen;
       seen = this.sessionState;
       if (previous.isCovered !== seen.isCovered) this.update();
-      if (!seen.isCovered && (previous.isCovered || previous.revision !== seen.revision)) this.followRights();
+      if (!seen.isCovered && (previous.isCovered || previous.revision !== seen.revision)) this.followStore();
     };
     on('token', followSession, signal);
     on('session', followSession, signal);
     addEventListener('hashchange', () => this.close(), { signal });
     document.body.append(this.dialog);
     this.dialog.showModal();
-    this.followRights();
+    this.followStore();
     this.update();
   }
 
@@ -119,8 +121,8 @@ class Drawer {
     return { isCovered: tokenHasEnded() || !settledCaller(), revision: session.revision };
   }
 
-  // Hides the values that the user may no longer read, or that have become sensitive.
-  async followRights() {
+  // Hides the values that the user may no longer read, or that have become sensitive. Also shows a new conflict.
+  async followStore() {
     const { namespace } = this;
     const caller = await get('whoami', { namespace }).catch(() => this.caller);
     const readable = () => edits.items(namespace).filter((item) => item.base && this.mayRead(item));
@@ -131,8 +133,18 @@ class Drawer {
       this.previews = undefined;
       this.draw();
     }
+    const { checkResult } = this;
+    const items = edits.items(namespace).filter(({ key }) => !caller || may(caller, 'read', key));
     // The reply's headers name the sensitive prefixes.
-    await readKeys(namespace, readable().map(({ key }) => key), false).catch(() => {});
+    const current = await readKeys(namespace, items.map(({ key }) => key), false).catch(() => []);
+    // A recheck must not replace the message about a failed Publish.
+    if (!checkResult || checkResult !== this.checkResult || this.publishing || this.showsFailure) return;
+    const isOutdated = current.some((entry, i) => {
+      const { key, base, skipped, value } = items[i];
+      const checked = checkResult.theirs.has(key) ? checkResult.theirs.get(key) : base;
+      return !skipped && value !== undefined && entry?.revision !== checked?.revision;
+    });
+    if (isOutdated) this.update();
   }
 
   /** @param {Item} item */
@@ -250,6 +262,7 @@ class Drawer {
   // Draws the check's result and the Publish button.
   drawFooter() {
     const { checkResult, ticked } = this;
+    this.showsFailure = false;
     // `accepted` can be true despite errors that affect only readers, and the user may then publish anyway.
     const hasErrors = checkResult?.findings.some(isError);
     const mayOverride = Boolean(hasErrors && checkResult?.accepted);
@@ -269,6 +282,7 @@ class Drawer {
   /** Shows an error, with a button to sign in or to check again. @param {unknown} error @param {string} [advice] */
   fail(error, advice) {
     const problem = Problem.from(error);
+    this.showsFailure = true;
     const remedy = problem.status === 401 ? button('Sign in', signIn) : button('Check again', () => this.update());
     fill(this.status, problemNotice(problem, advice && h('p', {}, advice), remedy));
   }

@@ -86,11 +86,8 @@ test('an edit survives an expired token', async (t) => {
   await editor(page).fill('unsaved');
   await expireTokens(cluster, 'writer');
   await see(page, 'Your token has expired');
-  await click(page, 'Review');
-  await click(page, 'Publish');
-  await see(page, 'Nothing was published');
+  await editor(page).waitFor({ state: 'detached' });
   await checkAccessible(page);
-  await page.keyboard.press('Escape');
   await click(page, 'Sign in again');
   await signIn(page, await createToken(cluster, 'writer'));
   await see(page, 'Ready to publish');

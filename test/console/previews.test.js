@@ -95,6 +95,11 @@ test("the node's preview equals the command's, and the Start dialog shows it", a
   await go(page, '#/release/same/?name=v1');
   await click(page, 'Roll out to prod');
   await see(dialog(page), "Readers that name only the channel can't read release v1");
+  const { stable } = await read('channels/same/prod');
+  await page.getByLabel('Skip the steps').check();
+  await click(page, 'Start');
+  await see(dialog(page), 'The change would harm readers');
+  assert.equal((await read('channels/same/prod')).stable, stable);
 });
 
 test('a start holds only for the state that its dialog showed, and a repeated undo succeeds', async (t) => {

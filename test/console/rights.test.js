@@ -84,6 +84,30 @@ test('values go when a rule is removed or the token expires, and another token g
   assert.doesNotMatch(await page.content(), /hunter6/);
 });
 
+test('"Use another token" leaves no sensitive edit in the tray, and a removed token leaves no value', async (t) => {
+  const [early, late] = [await createToken(cluster, 'early'), await createToken(cluster, 'late')];
+  await send(cluster, 'PUT', '/v1/access/shift', { mode: 'enforced', sensitive: ['db'], rules: [allow('early'), allow('late')] });
+  await commit(cluster, 'shift', { db: 'hunter7', url: 'readable' });
+  const page = await visit(t, '#/keys/shift/', early);
+  await click(page, 'Reveal db');
+  await page.getByRole('button', { name: 'Edit db:' }).click();
+  await page.keyboard.type('hunter8\n');
+  await see(page, 'Review 1 change');
+  await click(page, 'token:early');
+  await click(page, 'Use another token');
+  await page.getByLabel('Token', { exact: true }).fill(late);
+  await page.keyboard.press('Enter');
+  await control(page, 'token:late').waitFor();
+  await click(page, 'Reveal db');
+  await see(page, 'hunter7');
+  assert.equal(await page.getByRole('button', { name: /^Review/ }).count(), 0);
+  assert.doesNotMatch(await page.content(), /hunter8/);
+
+  const store = await rulesOf('');
+  await send(cluster, 'PUT', '/v1/access', { ...store, tokens: store.tokens.filter(({ name }) => name !== 'late') });
+  for (const value of ['hunter', 'readable']) await seeNo(page, value);
+});
+
 test('a namespace keeps its own mode, a name that matches nothing is reported, and a token expires in view', async (t) => {
   await put(cluster, 'modes/db/url', 'x');
   const store = await rulesOf('');

@@ -136,6 +136,17 @@ test('under node dev, a visitor cuts, writes, heals, crashes, slows and restarts
   await act('A', 'Start over', '–––––');
 });
 
+test('a write that the playground refuses is not green', async (t) => {
+  const page = await open(t, browser, `${dev.url}/console/#/tour/26`);
+  const fillOf = (state) => page.locator(`.tour-client[data-state="${state}"] rect`).first().evaluate((box) => getComputedStyle(box).fill);
+  await page.getByRole('radio', { name: 'A' }).check();
+  await button(page, 'Write').click();
+  const green = await fillOf('done');
+  await page.getByRole('radio', { name: 'B' }).check();
+  for (const action of ['Cut off', 'Write']) await button(page, action).click();
+  assert.notEqual(await fillOf('failed'), green);
+});
+
 test('any other node serves the scenes only, and the tour says when it is gone', async (t) => {
   const cluster = await startCluster();
   t.after(() => cluster.stop());

@@ -225,21 +225,25 @@ test('a channel groups its importers by how far they have got', async (t) => {
   await report('mail/bounces', 'applying', '; skip=failed');
   await report('shop/cart', 'accepted');
   await report('web/front', 'accepted');
-  await report('pay/api', 'rejected; reason=check');
   await report('mail/sender', 'applying', '; skip=overdue');
   for (const [heading, name, state] of [
     ['Importers that have the change', 'shop/cart', 'accepted'], ['Importers that are trying the change', 'shop/search', 'trying'],
-    ['Importers that rejected the change', 'pay/api', 'rejected'], ['Importers that are behind', 'pay/ledger', 'behind'],
+    ['Importers that are behind', 'pay/ledger', 'behind'],
     ['Importers without a verdict in time', 'mail/sender', 'overdue'], ["Importers that can't store the files", 'mail/bounces', 'failed'],
   ]) await see(group(heading).locator('li', { hasText: `configset:${name}` }).locator('.badge'), state);
-  await see(group('Importers that rejected the change'), 'kubectl -n pay describe configset api');
-  assert.equal(await admin.getByText('To see why').count(), 4);
-  assert.deepEqual(await admin.locator('.reader .badge').allTextContents(), ['rejected', 'failed', 'overdue', 'behind', 'trying', 'accepted', 'accepted']);
+  assert.equal(await admin.getByText('To see why').count(), 3);
+  assert.deepEqual(await admin.locator('.reader .badge').allTextContents(), ['failed', 'overdue', 'behind', 'trying', 'trying', 'accepted', 'accepted']);
   await checkAccessible(admin);
 
   await go(admin, '#/readers/platform/prod/');
   await see(group('Importers that are behind · channel live'), 'configset:pay/ledger');
   await checkAccessible(admin);
+
+  // No tolerance covers an importer's rejection.
+  await report('pay/api', 'rejected; reason=check');
+  await go(admin, '#/rollouts/platform/prod/?channel=live');
+  await see(admin.locator('.badge'), 'Withdrawn');
+  await see(group('Importers that rejected the change'), 'kubectl -n pay describe configset api');
 });
 
 test('the groups count all importers, also beyond the first page', async (t) => {

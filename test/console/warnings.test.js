@@ -42,7 +42,7 @@ for (const [index, change] of changes.entries()) {
     const page = await open(t, browser, `${cluster.url}/console/#token=${cluster.adminToken}`);
     page.on('dialog', (dialog) => dialog.accept());
     const dialog = page.locator('dialog[open]');
-    const notices = () => dialog.locator('.notice.warn', { hasNotText: 'until a rollout' }).locator('p').allTextContents();
+    const notices = () => dialog.locator('.notice.warn:not(.preview-list *)', { hasNotText: 'until a rollout' }).locator('p').allTextContents();
 
     await go(page, `#/history/${namespace}/?revision=${goal}`);
     await page.locator('details[open]').getByRole('button', { name: /^Roll back to here/ }).click();

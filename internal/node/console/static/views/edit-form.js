@@ -374,15 +374,16 @@ export class Editor {
   leaveAfterTray() {
     this.stop();
     const tray = document.querySelector('dialog[open]');
-    if (tray) tray.addEventListener('close', () => this.leave(), { signal: this.context.signal });
-    else this.leave();
+    const leave = () => this.leave(this.key.value);
+    if (tray) tray.addEventListener('close', leave, { signal: this.context.signal });
+    else leave();
   }
 
   // Returns to the page that opened the editor, or else to the key.
-  leave() {
-    const { namespace, path, query } = this.context;
+  leave(key = this.base?.key ?? (isPrefix(this.context.path) ? this.context.path : this.key.value)) {
+    const { namespace, query } = this.context;
     const back = query.get('back');
-    location.assign(back?.startsWith('#/') ? back : link('keys', namespace, this.base?.key ?? (isPrefix(path) ? path : this.key.value)));
+    location.assign(back?.startsWith('#/') ? back : link('keys', namespace, key));
   }
 
   // Ends the editor's work before it leaves, so that nothing saves its text as a draft.

@@ -27,15 +27,23 @@ func TestAccessSetRefusesToSwapAToken(t *testing.T) {
 	saved := g.want("access get", "", 0, "").out
 	g.want("access token delete app", "", 0, "")
 	g.want("access token create app", "", 0, "")
-	g.wantRefusal(saved, "swaps the valid token:app with ID", "makes token:app with ID")
+	g.wantRefusal(saved, "adds token:app with ID", "makes token:app with ID")
 	g.want("whoami"+asAppUser, "", 0, "token:app")
+}
+
+func TestAccessSetRefusesToBringBackADeletedToken(t *testing.T) {
+	g := newAPIFixture(t)
+	saved := g.want("access get", "", 0, "").out
+	g.want("access set -", saved, 0, "")
+	g.want("access token delete app", "", 0, "")
+	g.wantRefusal(saved, "adds token:app with ID", "makes token:app with ID")
 }
 
 func TestAccessSetRefusesToUndoARotation(t *testing.T) {
 	g := newAPIFixture(t)
 	const token = "- {name: ci, expires: '2400-01-01T00:00:00Z', issued: '%d-01-01T00:00:00Z', sha256: a%063[1]d}\n"
 	older, newer := fmt.Sprintf(token, 2001), fmt.Sprintf(token, 2002)
-	g.want("access set -", "tokens:\n"+older+newer, 0, "")
+	g.want("access set - --force", "tokens:\n"+older+newer, 0, "")
 	g.want("access set - --dry-run", "tokens:\n"+newer, 0, "removes the valid token:ci")
 	g.wantRefusal("tokens:\n"+older, "swaps the valid token:ci", "removes the valid token:ci")
 }
@@ -87,7 +95,7 @@ func TestAccessSetNamesOtherLosses(t *testing.T) {
 		{"-", "minimumMode: open", "lowers minimumMode from report to open"},
 		{"-", "mode: open", "lowers mode from enforced to open"},
 		{"-", "tokens: []", "removes the valid token:app with ID"},
-		{"-", saved, "makes token:app with ID"},
+		{"- --force", saved, "makes token:app with ID"},
 		{"-", strings.Replace(saved, `"expires": "20`, `"expires": "24`, 1), "valid until 24"},
 	} {
 		g.want("access set --dry-run "+step.arguments, step.file, 0, step.says)

@@ -30,9 +30,9 @@ func setCommand(env *command.Env) *cobra.Command {
 mode, minimumMode, sensitive, tokens and revocations keep their values if the file omits them.
 
 An old file can undo later changes, so the command lists what changes. Without --force, it
-refuses a file that swaps a valid token for another of its name, drops a revocation, or
-takes the store's access permission from all who have it. A file that only brings back
-a deleted token gets a warning, so omit the field tokens from files that you keep.
+refuses a file that adds a token, swaps one for an older one, drops a revocation, or
+takes the store's access permission from all who have it. So omit the fields tokens and
+revocations from files that you keep.
 
 ` + accessExample,
 		Example: "  conclave access set pay pay.yaml",
@@ -40,7 +40,7 @@ a deleted token gets a warning, so omit the field tokens from files that you kee
 		RunE:    withOptionalNamespace(command.RunE(env, runSet, &opts, &opts.namespace, &opts.file)),
 	}
 	cmd.Flags().BoolVar(&opts.dryRun, "dry-run", false, "check the document without storing it")
-	cmd.Flags().BoolVar(&opts.force, "force", false, "allow swapping a token, dropping a revocation or removing all admins")
+	cmd.Flags().BoolVar(&opts.force, "force", false, "allow adding or swapping a token, dropping a revocation or removing all admins")
 	cmd.Flags().BoolVar(&opts.yes, "yes", false, "on a terminal, don't ask before enforcing access in the whole store")
 	return cmd
 }
@@ -116,17 +116,18 @@ func replaceDocument(env *command.Env, w command.Conn, d *access.Document, opts 
 // file.
 func (c *change) checkHarm() error {
 	var harms []string
-	// An added token alone is no harm, and gets only a warning. It may be a deleted token that an outdated file brings
-	// back, but documents have no history, so it looks the same as a new token.
-	addedTokens := without(c.after.Tokens, c.before.Tokens, isSameToken)
+	// Documents have no history, so a token that the store lacks may be one that was deleted after a leak.
+	for _, added := range without(validTokens(&c.after, c.now), c.before.Tokens, isSameToken) {
+		harms = append(harms, fmt.Sprintf(
+			"adds token:%s with ID %s, which may have been deleted (omit the field tokens to keep the current ones)",
+			added.Name, added.ID()))
+	}
 	for _, removed := range c.removedTokens() {
 		for _, other := range c.after.Tokens {
-			if other.Name != removed.Name {
-				continue
-			}
 			// A rotation removes the older token, so removing the newer one undoes the rotation.
-			if other.Issued.Before(removed.Issued) || slices.Contains(addedTokens, other) {
-				harms = append(harms, fmt.Sprintf("swaps the valid token:%s with ID %s for ID %s (omit the field tokens to keep it)",
+			if other.Name == removed.Name && other.Issued.Before(removed.Issued) {
+				harms = append(harms, fmt.Sprintf(
+					"swaps the valid token:%s with ID %s for ID %s (omit the field tokens to keep it)",
 					removed.Name, removed.ID(), other.ID()))
 				break
 			}

@@ -188,7 +188,8 @@ func changedNames(view *config.View, channel *config.Channel, diff config.DiffOp
 func (h *harmCheck) checkRepeat(view *config.View, channel *config.Channel, next snapshot, skipsSteps bool) {
 	change, isRepeated := withdrawn.Repeated(view, next.namespace, channel, next.view, next.revision, skipsSteps)
 	if isRepeated {
-		h.Add(layered.Harm{Rule: remedy.RuleUndone, Key: change.Key, Text: fmt.Sprintf(
+		// Somebody may have undone a forced repeat too. The digest that forced it must not do so again.
+		h.Add(layered.Harm{Rule: remedy.RuleUndone, Key: change.Key, Occasion: change.LastRelease, Text: fmt.Sprintf(
 			"release %s was %s, and readers would get all its changes again; revert or correct them in the keys first",
 			change.Release, change.State)}, true)
 	}

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -96,5 +97,35 @@ func BenchmarkPut(b *testing.B) {
 		clear(w.header)
 		body.Seek(0, io.SeekStart)
 		a.handler.ServeHTTP(w, r)
+	}
+}
+
+// BenchmarkPutOfBase measures the write of a base, which is merged with each of its 250 overlays.
+func BenchmarkPutOfBase(b *testing.B) {
+	for _, fields := range []int{20, 200} {
+		for _, hasSchema := range []bool{false, true} {
+			b.Run(fmt.Sprintf("fields=%d/schema=%t", fields, hasSchema), func(b *testing.B) {
+				a := newAPI(b, func(_ *config.StoreOptions, o *httpapi.Options) { o.Logger = nil })
+				base := baseFile + "\n"
+				for i := range fields {
+					base += fmt.Sprintf("service%d: http://service%d.local:8080\n", i, i)
+				}
+				files := []string{"base/app.yaml " + base}
+				for i := range 250 {
+					files = append(files, fmt.Sprintf("shop%d/app.yaml db: {host: db%d}", i, i))
+				}
+				a.all(changeOf(files...))
+				if hasSchema {
+					a.all(baseSchema(poolSchema))
+				}
+				b.ReportAllocs()
+				for round := 0; b.Loop(); round++ {
+					got := a.do(upload("base/app.yaml", "application/yaml", fmt.Sprintf("%sround: %d\n", base, round)))
+					if warning := got.header.Get("Conclave-Warning"); got.status != http.StatusOK || warning != "" {
+						b.Fatalf("got status %d and the warning %q, want a complete check", got.status, warning)
+					}
+				}
+			})
+		}
 	}
 }

@@ -155,6 +155,9 @@ func TestWriteRefusesHarm(t *testing.T) {
 			`line 2: with the overlay "prod/app.yaml", key "base/app.yaml" breaks its schema after the merge: /db/pool`},
 		{"a second violation", setup(changeOf("prod/app.yaml ports: [a]"), schema),
 			changeOf("prod/app.yaml ports: [a, b]"), "schema prod/app.yaml", "/ports/1"},
+		{"a violation under the profile default", setup(schema),
+			changeOf("prod/app.yaml db: {pool: lots}\n---\nspring.config.activate.on-profile: eu\na: 2"),
+			"schema prod/app.yaml", "/db/pool"},
 		{"a deleted field", setup(schema), changeOf("prod/app.yaml db: {host: null}"), "schema prod/app.yaml", "lacks"},
 		{"a missing field in a channel", setup(schema, prodWithLayers(`"base/","prod/"`)),
 			changeOf("prod/app.yaml cache: {}"), "schema prod/app.yaml", "lacks"},
@@ -185,6 +188,7 @@ func TestWritePassesWithoutNewHarm(t *testing.T) {
 		{name: "another dialect of dotenv", change: changeOf(".env [section]")},
 		{name: "a new empty file", change: changeOf("a.yaml ")},
 		{name: "a comment", change: changeOf("prod/app.yaml # nothing")},
+		{name: "an empty object", setup: setup(changeOf(`a.json {"a": 1}`)), change: changeOf("a.json {}")},
 		{name: "one line by curl -d", change: upload("prod/app.yaml", textfile.FormType, "debug: true")},
 		{name: "one line with its type", change: upload("a.properties", "text/plain", "host=dbport=5432")},
 		{name: "a value and a parent", change: changeOf("db x", "db/host y")},
@@ -246,6 +250,17 @@ func TestDigestForcesOneChange(t *testing.T) {
 	digest := a.do(changeOf("a.yaml a: [1")).wantHarms(t, "syntax a.yaml").Digest
 	a.do(withHeader(changeOf("a.yaml a: [2"), "Conclave-Force: "+digest)).wantHarms(t, "syntax a.yaml")
 	a.all(withHeader(changeOf("a.yaml a: [1", "b.yaml b: 1"), "Conclave-Force: "+digest))
+}
+
+func TestDigestDoesNotOutlastAnotherUndo(t *testing.T) {
+	a := newAPI(t, nil)
+	a.all(releasedProd...)
+	a.all(badPool, startProdNow, undoProd, changeOf("base/log debug"))
+	force := "Conclave-Force: " + a.do(startProd).wantHarms(t, "undone prod/app.yaml").Digest
+	// The digest still holds for a commit that replaces the forced rollout.
+	a.all(withHeader(startProd, force), changeOf("base/log info"), withHeader(startProdNow, force))
+	a.all(undoProd, changeOf("base/log warn"))
+	a.do(withHeader(startProd, force)).wantHarms(t, "undone prod/app.yaml")
 }
 
 func TestRefusalHidesSensitiveNamesAndValues(t *testing.T) {
@@ -378,6 +393,9 @@ func TestStartPassesWithoutNewHarm(t *testing.T) {
 			changeOf("prod/app.yaml db:\n  host: db.prod\n  pool: 9\n")), change: startProdNow},
 		{name: "a rename in all layers", setup: setup(copies, changeOf("base/app.yaml", "prod/app.yaml")), change: startProd},
 		{name: "a rename in two steps", setup: setup(copies, startProdNow, changeOf("prod/app.yaml")), change: startProd},
+		{name: "a rename that keeps the old file",
+			setup: setup(changeOf("prod/app.yaml # moved", "prod/shop.yaml db: {host: db.prod}")), change: startProd},
+		{name: "a section deleted by null", setup: setup(changeOf("prod/app.yaml db: null")), change: startProd},
 		{name: "a deletion and an unrelated file", setup: setup(changeOf("prod/app.yaml", "prod/log.yaml a: 1")),
 			change: startProd},
 		{name: "a stricter schema", setup: setup(changeOf("prod/app.yaml db: {pool: lots}"), startProdNow,
@@ -407,6 +425,22 @@ func TestStartNeverForcesSchema(t *testing.T) {
 		t.Errorf("got %d releases at revision %d, want 1 at %d", len(releases), a.store.Revision(), before)
 	}
 	a.all(startProd)
+}
+
+func TestExceedingASchemaNeedsItsPermission(t *testing.T) {
+	a := newAPI(t, nil)
+	a.all(releasedProd...)
+	a.all(baseSchema(poolSchema))
+	a.protect(access.Enforced)
+	detach := deleteOf("/v1/schemas/pay/base/")
+	a.setAccess("pay", access.Document{Rules: appMay("", access.Read, access.Write)})
+	a.app(forced(changeOf("prod/app.yaml db: {pool: lots}"))).want(t, 200, "-")
+	a.app(forced(startProdNow)).wantProblem(t, 422, "schema_violation")
+	a.app(forced(detach)).wantProblem(t, 403, "forbidden")
+
+	a.setAccess("pay", access.Document{Rules: appMay("", access.Read, access.Write, access.Schemas)})
+	a.app(detach)
+	a.app(startProdNow).want(t, 200, "-")
 }
 
 func TestGoingBackIsNeverRefused(t *testing.T) {

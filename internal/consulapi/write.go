@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/format/exchange"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -64,7 +65,7 @@ func (a *Adapter) write(ctx context.Context, r *http.Request, q *request) (*repl
 	case r.Method == http.MethodDelete:
 		err = a.deleteKey(ctx, q, cas)
 	default:
-		err = a.put(ctx, q, value, cas)
+		err = a.put(ctx, q, r.Header, value, cas)
 	}
 	if err != nil && !errors.Is(err, client.ErrChanged) {
 		return nil, err
@@ -74,7 +75,7 @@ func (a *Adapter) write(ctx context.Context, r *http.Request, q *request) (*repl
 
 // put writes a key. It keeps an existing key's media type, and guesses a new key's type as "conclave import"
 // does. An unchanged value creates no revision, because Terraform rewrites a whole prefix for one change.
-func (a *Adapter) put(ctx context.Context, q *request, value []byte, cas uint64) error {
+func (a *Adapter) put(ctx context.Context, q *request, header http.Header, value []byte, cas uint64) error {
 	o := client.PutOptions{Type: exchange.GuessType(q.key, value), IdempotencyKey: client.NewIdempotencyKey()}
 	switch {
 	case cas == 1: // This asks for a key that was written at revision 0, and there is none.
@@ -94,6 +95,13 @@ func (a *Adapter) put(ctx context.Context, q *request, value []byte, cas uint64)
 		}
 	} else if !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.CodeForbidden) {
 		return err
+	}
+	// A node sees only the key's media type, so it can't tell that the value came as a form.
+	if mistake := exchange.FormMistake(q.key, o.Type, header.Get("Content-Type"), value); mistake != "" && !o.DryRun {
+		if header.Get("Conclave-Force") != "true" {
+			return invalid("%s: %s. %s", remedy.KeyLabel(q.key), mistake, adapterRemedies[client.CodeHarmful])
+		}
+		ctx = client.WithReason(ctx, remedy.ForcedMark)
 	}
 	_, err = a.store.Put(ctx, q.namespace, q.key, value, o)
 	return err

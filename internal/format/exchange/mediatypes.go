@@ -53,6 +53,12 @@ func GuessType(key string, value []byte) string {
 	return "application/octet-stream"
 }
 
+// FormMistake is textfile.FormMistake for a value that a key would get with a media type.
+func FormMistake(key, mediaType, sentType string, value []byte) string {
+	format := document.FileFormat(document.Part{Key: key, MediaType: mediaType, Value: value})
+	return textfile.FormMistake(key, string(format), sentType, value)
+}
+
 // mediaTypes maps keys to the media types that GuessType would get wrong.
 type mediaTypes map[string]string
 

@@ -2,6 +2,7 @@ package textfile
 
 import (
 	"bytes"
+	"path"
 	"regexp"
 	"strings"
 )
@@ -67,6 +68,20 @@ func LooksJoined(name, format, mediaType string, value []byte) bool {
 	}
 	line = withoutEnclosedValues(line)
 	return joinedComment.Match(line) || hasJoinedAssignments(string(line), isFromCurl)
+}
+
+// FormMistake says how a form's body, as curl sends by default, has damaged a file. It returns "" for any other value.
+// sentType is the Content-Type of the upload, and format is as for LooksJoined.
+func FormMistake(name, format, sentType string, value []byte) string {
+	switch {
+	case strings.HasPrefix(sentType, "multipart/form-data") && path.Ext(name) != "":
+		return "the body is a form, as curl -F sends it, so readers would get the file inside a wrapper; " +
+			"upload it with curl -T FILE and its Content-Type"
+	case sentType == FormType && LooksJoined(name, format, sentType, value):
+		return "the file has lost its line breaks, as with curl -d @FILE, so readers would get one line; " +
+			"upload it with curl -T FILE, and send its Content-Type"
+	}
+	return ""
 }
 
 // LooksJoinedInAnyFormat is LooksJoined for a value whose name and media type show no format. Most such values are

@@ -174,7 +174,7 @@ func lostTypeMistake(verb, mediaType string) string {
 // joinsLines reports whether curl -d replaces several lines with one, in any format but JSON. It returns false if the
 // caller may not read the key.
 func (c *Call) joinsLines(namespace string, old *config.Entry, value document.Part) bool {
-	if old == nil || !c.request.IsFormPut || textfile.HasLineBreak(value.Value) {
+	if old == nil || c.request.PutType != textfile.FormType || textfile.HasLineBreak(value.Value) {
 		return false
 	}
 	if isBlank(value.Value) || json.Valid(value.Value) {
@@ -187,7 +187,7 @@ func (c *Call) joinsLines(namespace string, old *config.Entry, value document.Pa
 // wrappedValueMistake describes a body that wraps or names the intended value, or returns "".
 func (c *Call) wrappedValueMistake(w writtenValue) string {
 	// A key that keeps its media type doesn't show that curl -d sent the value.
-	isForm := c.request.IsFormPut || w.MediaType == textfile.FormType
+	isForm := c.request.PutType == textfile.FormType || w.MediaType == textfile.FormType
 	isNamedFile := document.FileFormat(document.Part{Key: w.Key}) != ""
 	isPlainForm := isForm && !isNamedFile
 	switch {

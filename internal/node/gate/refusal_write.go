@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -95,18 +94,12 @@ func (c *Call) mayHarm(namespace string, o config.Operation) bool {
 	return false
 }
 
-// formMistake says how a form's body, as curl sends by default, has damaged a file. It returns "" for any other value.
+// formMistake says how the request's body has damaged a file, or returns "".
 func (c *Call) formMistake(file document.Part) string {
-	switch {
-	case c.request.IsMultipartPut && path.Ext(file.Key) != "":
-		return "the body is a form, as curl -F sends it, so readers would get the file inside a wrapper; " +
-			"upload it with curl -T FILE and its Content-Type"
-	case c.request.IsFormPut &&
-		textfile.LooksJoined(file.Key, string(document.FileFormat(file)), textfile.FormType, file.Value):
-		return "the file has lost its line breaks, as with curl -d @FILE, so readers would get one line; " +
-			"upload it with curl -T FILE, and send its Content-Type"
+	if c.request.PutType == "" {
+		return ""
 	}
-	return ""
+	return textfile.FormMistake(file.Key, string(document.FileFormat(file)), c.request.PutType, file.Value)
 }
 
 // checkedWrite is a write with the state before it.

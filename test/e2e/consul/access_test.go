@@ -129,3 +129,16 @@ func TestHarmfulWriteNeedsForce(t *testing.T) {
 	a.expect("GET pay/app.json", "", "404")
 	a.expect("PUT pay/app.json", `{"pool":`, "200 true", "Conclave-Force: true")
 }
+
+func TestFileThatArrivesAsAFormNeedsForce(t *testing.T) {
+	const form, joined = "Content-Type: application/x-www-form-urlencoded", "host=dbport=5432"
+	a := startStore(t, 1).startAdapter()
+	a.expect("PUT pay/app.properties", "host=db", "200 true", form)
+	a.expect("PUT pay/app.properties", joined, "400 lost its line breaks", form)
+	a.expect("PUT pay/app.properties", "--x\r\n", "400 curl -F", "Content-Type: multipart/form-data; boundary=x")
+	a.expect("GET pay/app.properties?raw", "", "200 host=db")
+	a.expect("PUT pay/app.properties", joined, "200 true", form, "Conclave-Force: true")
+	a.expect("PUT pay/app.properties", joined, "200 true", form) // The value is the same.
+	a.expect("PUT pay/other.properties", joined, "200 true", "Content-Type: text/plain")
+	a.expect("PUT pay/db/options", joined, "200 true", form)
+}

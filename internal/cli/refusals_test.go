@@ -43,3 +43,21 @@ func TestSkipSyntaxForcesNoOtherFile(t *testing.T) {
 		t.Errorf("the log has %q, want no mark", got)
 	}
 }
+
+func TestEmptyStoreIsRebuiltFromDirectory(t *testing.T) {
+	g := newAPIFixture(t)
+	g.saveConfig(fileTree{
+		"base/chart.yaml": "a:\n{{- range .b }}\n", "base/app.yaml": "db: {host: a}", "prod/app.yaml": "db:",
+	})
+	const line = "import pay config --prune --skip-syntax chart.yaml"
+	g.want("channel set pay prod --layer base/ --layer prod/", "", 0, "")
+	g.want(line, "", exitUsage, "would lose the section /db")
+	g.want(line+" --force", "", 0, "3 created")
+	g.want("rollout start pay prod", "", exitUsage, "would lose the section /db")
+	g.want("rollout start pay prod --force", "", 0, "completed")
+
+	// Later commits need no force.
+	g.saveConfig(fileTree{"base/app.yaml": "db: {host: b}\npool: 8"})
+	g.want(line, "", 0, "1 changed")
+	g.want("rollout start pay prod --now", "", 0, "completed")
+}

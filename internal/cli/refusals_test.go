@@ -61,3 +61,14 @@ func TestEmptyStoreIsRebuiltFromDirectory(t *testing.T) {
 	g.want(line, "", 0, "1 changed")
 	g.want("rollout start pay prod --now", "", 0, "completed")
 }
+
+func TestForcedStartKeepsItsReason(t *testing.T) {
+	g := newAPIFixture(t)
+	g.want("put pay base/a --value 1", "", 0, "")
+	g.want("channel set pay prod --layer base/ --layer prod/", "", 0, "")
+	g.want("rollout start pay prod --force --reason 'ticket 42'", "", 0, "overridden")
+	got := g.want("log pay", "", 0, "[forced] ticket 42").out
+	if strings.Count(got, "[forced]") != 1 {
+		t.Errorf("the log has %q, want one mark", got)
+	}
+}

@@ -249,11 +249,15 @@ func tryMistakes(t *testing.T, seed uint64) string {
 	// The two commands choose their tokens independently, so the node's validation must agree with the local one.
 	checked := g.try("check" + flags + pickOne(random, "", asAppUser))
 	imported := g.try("import" + flags + pickOne(random, "", asAppUser))
-	status := imported.status
+	last := imported
 	for _, channel := range []string{"staging", "prod"} {
-		if status == exitOK {
-			status = g.try("rollout start shop " + channel + " --dry-run").status
+		if last.status == exitOK {
+			last = g.try("rollout start shop " + channel + " --dry-run")
 		}
+	}
+	status := last.status
+	if status == exitFailure && strings.Contains(last.err, "(schema_violation)") {
+		status = exitUsage // This refusal has the status 1, and check predicts it like any other.
 	}
 	if checked.status != status || (status != exitOK && status != exitUsage) {
 		t.Fatalf("check has status %d, and import with the starts %d; want both 0 or both 2", checked.status, status)

@@ -27,9 +27,14 @@ func harmAdvice(called *cobra.Command, harms []client.Harm) string {
 	for _, harm := range harms {
 		text.WriteString("  " + escapeLine(harm.Message) + "\n")
 	}
-	isSyntax := func(harm client.Harm) bool { return harm.Rule == remedy.RuleSyntax }
-	if called.Flag("skip-syntax") != nil && slices.ContainsFunc(harms, isSyntax) {
+	breaks := func(rule string) bool {
+		return slices.ContainsFunc(harms, func(harm client.Harm) bool { return harm.Rule == rule })
+	}
+	if called.Flag("skip-syntax") != nil && breaks(remedy.RuleSyntax) {
 		text.WriteString("If a file is a template, name it in --skip-syntax. ")
+	}
+	if breaks(remedy.RuleSchema) {
+		text.WriteString("A rollout can't override a schema, so change the schema if it is wrong. ")
 	}
 	return text.String() + remedies[client.CodeHarmful]
 }

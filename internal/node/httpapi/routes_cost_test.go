@@ -70,7 +70,7 @@ var costRows = []costRow{
 		`{"layers": ["base/", "prod/"], "keys": [{"name": "app.yaml", "fields": true}, {"name": "db"}]}`),
 	costOf(wide.Keys, "POST /v1/preview/shop",
 		`{"layers": ["base/", "prod/"], "writes": [{"op": "delete", "key": "prod/app.yaml"}]}`),
-	costOf(wide.Keys|wide.Channels, "POST /v1/preview/shop", `{"channel": "prod"}`),
+	costOf(wide.Keys|wide.History, "POST /v1/preview/shop", `{"channel": "prod"}`),
 	costOf(wide.Nothing, "POST /v1/edit/shop", oneCopy),
 	costOf(wide.Nothing, "GET /v1/watch/shop?prefix=misc/&initial=1", ""),
 	costOf(wide.Nothing, "GET /v1/history/shop/misc/a", ""),

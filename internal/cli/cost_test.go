@@ -159,7 +159,7 @@ func TestCostOfCommandsInAWideStore(t *testing.T) {
 		g := &apiFixture{t: t, env: map[string]string{
 			"CONCLAVE_ENDPOINT": store.URL, "CONCLAVE_CLIENT_TOKEN": store.Token, "EDITOR": "./editor",
 		}}
-		g.save("editor", "#!/bin/sh\necho '# edited' >>\"$1\"\n")
+		g.save("editor", "#!/bin/sh\nprintf '\\n# edited\\n' >>\"$1\"\n")
 		return func(round int, measure wide.Measure) {
 			g.check(os.RemoveAll("all"))
 			g.runCostRow(costRow{line: "export shop --format directory --to all"})

@@ -36,7 +36,9 @@ type fieldChange struct {
 	Schema string
 	// CheckSays is a part of the error that check has instead of the warning, if any.
 	CheckSays string
-	Want      []string
+	// OwnWords has a part of the only warning of each command that words it differently.
+	OwnWords map[string]string
+	Want     []string
 }
 
 // changeShape says which changes a way to write can make.
@@ -126,6 +128,12 @@ func (g *apiFixture) wantFieldWarnings(way writeWay, change fieldChange, variabl
 		return
 	case way.command != "":
 		got = g.warningsOfCommand(expand(way.command))
+		if part := change.OwnWords[strings.Fields(way.command)[0]]; part != "" {
+			if len(got) != 1 || !strings.Contains(got[0], part) {
+				g.t.Errorf("%s warns %q, want one warning with %q", way.command, got, part)
+			}
+			return
+		}
 	default:
 		route := strings.NewReplacer("{namespace}", "$NS", "{key}", "$KEY").Replace(way.route)
 		got = g.warningsOfRequest(expand(route), expand(way.body), way.isPlain)

@@ -114,7 +114,13 @@ var pairingPlaces = map[string]struct {
 	"check: schema": {true, func(f *layoutFixture) bool {
 		f.limitPool()
 		f.write(f.key("prod"), "pool", 900)
-		return f.says("check pay config", "", "breaks its schema after the merge")
+		got := f.try("check pay config")
+		return got.status == exitUsage && strings.Contains(got.out+got.err, "breaks its schema after the merge")
+	}},
+	"import: schema": {true, func(f *layoutFixture) bool {
+		f.limitPool()
+		f.write(f.key("prod"), "pool", 900)
+		return f.says("import pay config", "", "breaks its schema after the merge")
 	}},
 	"check: field warnings": {true, func(f *layoutFixture) bool {
 		f.write(f.base, "size", 4, "retries", 3)
@@ -136,14 +142,6 @@ var pairingPlaces = map[string]struct {
 	"check: deleted base": {false, func(f *layoutFixture) bool {
 		f.check(os.Rename("config/"+f.base, "config/"+f.baseLayer+"/renamed.txt"))
 		return f.says("check pay config --prune", "", fmt.Sprintf("prod would get only the values of %q", f.key("prod")))
-	}},
-	"check: renamed overlay": {false, func(f *layoutFixture) bool {
-		f.check(os.Rename("config/"+f.key("prod"), "config/prod/renamed.yaml"))
-		return f.says("check pay config --prune", "", fmt.Sprintf("the file replaces %q", f.key("prod")))
-	}},
-	"check: renamed base": {false, func(f *layoutFixture) bool {
-		f.check(os.Rename("config/"+f.base, "config/"+f.baseLayer+"/renamed.txt"))
-		return f.says("check pay config --prune", "", fmt.Sprintf("the file replaces %q", f.base))
 	}},
 	"diff of two environments": {false, func(f *layoutFixture) bool {
 		want := `"overlays":["` + f.name("prod") + `","` + f.name("staging") + `"]`

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
 	"github.com/conclave-dev/conclave/internal/remedy"
@@ -54,9 +55,14 @@ func (f *HarmFinder) CheckMerge(m Merge, wantsJSON bool) []byte {
 		m.add(f, Harm{Rule: remedy.RuleMerge, Key: m.After[len(m.After)-1].Key, Text: text}, f.wasReadable(m))
 		return nil
 	}
+	sectionsBefore := sync.OnceValue(func() map[string]bool {
+		fields, _ := Explain(f.Workspace, m.Before, Document{}.ProfileFor(m.Before))
+		return SectionsOf(fields)
+	})
 	for _, lost := range merged.Lost {
 		if lost.IsSection && !m.HidesBase {
-			f.addLostSection(m, lost)
+			// A loss is new if readers had the section, or if the whole file is new.
+			f.addLostSection(m, lost, len(m.Before) == 0 || sectionsBefore()[lost.Pointer])
 		}
 	}
 	return merged.JSON
@@ -92,14 +98,8 @@ func (f *HarmFinder) wasReadable(m Merge) bool {
 	return mistake == nil
 }
 
-// addLostSection records that an overlay deletes a section by accident. That is new if readers had the section, or if
-// the whole file is new.
-func (f *HarmFinder) addLostSection(m Merge, lost document.LostField) {
-	isNew := len(m.Before) == 0
-	if !isNew {
-		fields, _ := Explain(f.Workspace, m.Before, Document{}.ProfileFor(m.Before))
-		isNew = SectionsOf(fields)[lost.Pointer]
-	}
+// addLostSection records that an overlay deletes a section by accident.
+func (f *HarmFinder) addLostSection(m Merge, lost document.LostField, isNew bool) {
 	harm := Harm{Rule: remedy.RuleLostSection, Key: lost.Key, Line: lost.Line}
 	section := "a section"
 	if !f.hidesAny(m.After) {

@@ -83,7 +83,9 @@ func startSteadyClient(t *testing.T, c *cluster) *steadyClient {
 		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		value := fmt.Sprint(s.rounds.Add(1))
-		if _, err := store.Put(ctx, namespace, "steady", []byte(value), client.PutOptions{}); err != nil {
+		// A stopping member may close a connection just as the write arrives. Only a key lets the client repeat it.
+		options := client.PutOptions{IdempotencyKey: client.NewIdempotencyKey()}
+		if _, err := store.Put(ctx, namespace, "steady", []byte(value), options); err != nil {
 			t.Errorf("Put(%s): %v", value, err)
 			return false
 		}

@@ -49,7 +49,7 @@ const browser = await launch();
 const cluster = await startCluster();
 try {
   const size = await compressedKiB(cluster);
-  report(`all files: ${size.toFixed(1)} KiB compressed (limit: 300)`, size < 300);
+  report(`all files: ${size.toFixed(1)} KiB compressed (limit: 200)`, size < 200);
   for (const [layout, keyOf] of Object.entries(LAYOUTS)) {
     for (const count of COUNTS) await putMany(cluster, `${layout}-${count}`, count, keyOf);
     const times = COUNTS.map(() => []);

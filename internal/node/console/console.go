@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/tdewolff/minify/v2/js"
 )
 
 //go:embed static
@@ -44,10 +46,11 @@ type asset struct {
 	plain, compressed []byte
 }
 
-// assets maps URL paths to files. It compresses them at the first request.
+// assets maps URL paths to files. It minifies and compresses them at the first request.
 var assets = sync.OnceValues(func() (map[string]*asset, error) {
 	all := map[string]*asset{}
 	zip := gzip.NewWriter(nil)
+	minifier := js.Minifier{KeepVarNames: true} // The names keep a browser's stack traces readable.
 	err := fs.WalkDir(static, "static", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
@@ -55,6 +58,13 @@ var assets = sync.OnceValues(func() (map[string]*asset, error) {
 		plain, err := static.ReadFile(name)
 		if err != nil {
 			return err
+		}
+		if path.Ext(name) == ".js" {
+			var minified bytes.Buffer
+			if err := minifier.Minify(nil, &minified, bytes.NewReader(plain), nil); err != nil {
+				return fmt.Errorf("minify %s: %w", name, err)
+			}
+			plain = minified.Bytes()
 		}
 		var compressed bytes.Buffer
 		zip.Reset(&compressed)

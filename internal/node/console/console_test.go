@@ -2,7 +2,6 @@ package console
 
 import (
 	"bytes"
-	"cmp"
 	"compress/gzip"
 	"io"
 	"net/http"
@@ -52,10 +51,6 @@ func TestFilesAreCompressedCachedAndSmall(t *testing.T) {
 		if body, err := io.ReadAll(reader); err != nil || !bytes.Equal(body, plain.Body.Bytes()) {
 			t.Errorf("%s: the encodings differ (%v)", path, err)
 		}
-		source, err := static.ReadFile("static/" + cmp.Or(strings.TrimPrefix(path, root), "index.html"))
-		if err != nil || !bytes.Equal(plain.Body.Bytes(), source) {
-			t.Errorf("%s differs from its source (%v)", path, err)
-		}
 		tag := plain.Header().Get("ETag")
 		if tag == zipped.Header().Get("ETag") || plain.Header().Get("Content-Type") == "" {
 			t.Errorf("%s needs a media type and an ETag for each encoding: %v", path, plain.Header())
@@ -65,7 +60,7 @@ func TestFilesAreCompressedCachedAndSmall(t *testing.T) {
 		}
 	}
 	t.Logf("%d files, %.1f KiB compressed", len(all), float64(total)/1024)
-	if total >= 300<<10 {
-		t.Error("the limit is 300 KiB")
+	if total >= 200<<10 {
+		t.Error("the limit is 200 KiB")
 	}
 }

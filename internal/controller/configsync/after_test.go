@@ -140,17 +140,17 @@ func TestAfterWaitsForStaging(t *testing.T) {
 
 func TestAfterWithEachKindOfChange(t *testing.T) {
 	tier.Long(t)
-	e := sharedKube(t).newEnvironments(t, firstKeys)
+	e := sharedKube(t).newEnvironments(t, firstKeys+", canary/c: one")
 	// A change of prod's own layer doesn't wait.
-	set := e.push("base/a: one, staging/s: one, prod/p: two")
+	set := e.push("base/a: one, staging/s: one, prod/p: two, canary/c: one")
 	e.promote("prod")
 	e.await(set, "Delivered")
 
 	// A shared change does, and so does a fix that comes after it.
-	set = e.push("base/a: two, staging/s: one, prod/p: two")
+	set = e.push("base/a: two, staging/s: one, prod/p: two, canary/c: one")
 	e.await(e.prod, "AwaitingChannel", "app/base/a", "channel staging, which is trying it")
 	e.await(set, "Delivering", "waits for channel staging")
-	set = e.push("base/a: two, staging/s: one, prod/p: fix")
+	set = e.push("base/a: two, staging/s: one, prod/p: fix, canary/c: one")
 	e.await(e.prod, "AwaitingChannel", "app/prod/p", "Revert the shared change", "conclave rollout start")
 
 	// The ConfigSet waits for staging's first retry, and fails once none is left.
@@ -165,13 +165,13 @@ func TestAfterWithEachKindOfChange(t *testing.T) {
 	canary := e.await(e.environment("canary", "after: staging"), "AfterWithdrawn")
 
 	// A correction in staging's own layer isn't judged by the old withdrawal.
-	e.await(e.push("base/a: two, staging/s: fix, prod/p: fix"), "Delivering")
+	e.await(e.push("base/a: two, staging/s: fix, prod/p: fix, canary/c: one"), "Delivering")
 	e.await(canary, "Synced")
 	e.promote("staging")
 
 	// The next shared change comes while prod rolls out. Prod's release has only what staging made stable.
 	e.awaitRollout("prod")
-	e.push("base/a: three, staging/s: fix, prod/p: fix")
+	e.push("base/a: three, staging/s: fix, prod/p: fix, canary/c: one")
 	e.await(e.prod, "AwaitingChannel", "Earlier keys are rolling out")
 	e.promote("prod")
 	entry, err := e.store.Get(t.Context(), e.pay, "app/base/a", store.ReadOptions{Release: e.inStore("prod").Stable})
@@ -179,13 +179,13 @@ func TestAfterWithEachKindOfChange(t *testing.T) {
 	e.equal("the value in prod's release", string(entry.Value), "two")
 
 	// The shared keys of prod's previous release don't wait, although staging's rollout of them still runs.
-	set = e.push("base/a: one, staging/s: fix, prod/p: new")
+	set = e.push("base/a: one, staging/s: fix, prod/p: new, canary/c: one")
 	e.promote("prod")
 	e.await(set, "Delivered")
 	e.equal("staging's rollout", e.inStore("staging").Rollout.State, store.RolloutRunning)
 
 	// A person can go ahead of staging.
-	set = e.push("base/a: four, staging/s: fix, prod/p: new")
+	set = e.push("base/a: four, staging/s: fix, prod/p: new, canary/c: one")
 	e.await(e.prod, "AwaitingChannel")
 	e.startByHand("prod")
 	e.promote("prod")
@@ -218,14 +218,14 @@ func TestAfterReportsMistakes(t *testing.T) {
 
 func TestAfterInChainOfThree(t *testing.T) {
 	tier.Long(t)
-	e := sharedKube(t).newEnvironments(t, firstKeys)
+	e := sharedKube(t).newEnvironments(t, firstKeys+", dev/d: one")
 	e.await(e.environment("dev", ""), "Synced")
 	e.await(e.environment("staging", "after: dev"), "Synced")
-	set := e.push("base/a: bad, staging/s: one, prod/p: one")
+	set := e.push("base/a: bad, staging/s: one, prod/p: one, dev/d: one")
 	e.withdraw("dev", store.CausePerson)
 	e.await(set, "KeysWithdrawn", "withdrawn in channel dev")
 
-	set = e.push("base/a: two, staging/s: one, prod/p: one")
+	set = e.push("base/a: two, staging/s: one, prod/p: one, dev/d: one")
 	for _, name := range []string{"dev", "staging", "prod"} {
 		e.promote(name)
 	}

@@ -231,3 +231,20 @@ func TestRenamedLayerArrivesInAnyOrder(t *testing.T) {
 		s.wait(name, 0, "has the keys")
 	}
 }
+
+// TestOlderWithdrawalWhenKeysPrecedeStatus gives the store prod's change before the ConfigSet's status shows it, as
+// when the operator is stopped between the two writes.
+func TestOlderWithdrawalWhenKeysPrecedeStatus(t *testing.T) {
+	tier.Long(t)
+	e := sharedKube(t).newEnvironments(t, firstKeys)
+	const withdrawn = "base/a: one, staging/s: bad, prod/p: "
+	set := e.push(withdrawn + "one")
+	e.withdraw("staging", store.CausePerson)
+	e.await(set, "KeysWithdrawn")
+
+	e.await(e.set(e.pay, "app", "prefix: app/, reconcilePolicy: Paused, data: {"+withdrawn+"one}"), "SyncPaused")
+	e.put(e.pay, "app/prod/p", "two")
+	e.set(e.pay, "app", "prefix: app/, mediaTypes: {prod/p: text/plain}, data: {"+withdrawn+"two}")
+	e.promote("prod")
+	e.wait("app", 0, "Warning: ConfigChannel staging lacks the keys")
+}

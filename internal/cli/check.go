@@ -12,6 +12,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/format/exchange"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
@@ -131,13 +132,17 @@ func runCheck(ctx context.Context, env *command.Env, opts *checkOptions) error {
 		return err
 	}
 	r := &checkRun{env: env, opts: opts, input: input, names: newNameCheck(input, opts)}
-	input.checkNames(r.names)
 	if !opts.syntaxOnly {
 		if r.client, err = env.Open(); err != nil {
 			return err
 		}
 		defer r.client.Close()
+		r.names.storeHasChannel = func(namespace, name string) bool {
+			_, err := r.client.Channel(ctx, namespace, name, client.ChannelOptions{})
+			return err == nil // checkAll reports a store that doesn't answer.
+		}
 	}
+	input.checkNames(r.names)
 	if err := r.checkAll(ctx); err != nil {
 		return err
 	}

@@ -33,8 +33,8 @@ func (in *checkInput) checkNames(n nameCheck) {
 type nameCheck struct {
 	namespace   string
 	byNamespace map[string]*declaredNames
-	// hasNoStore is set for --syntax-only. A store knows better whether a layer was left empty on purpose.
-	hasNoStore bool
+	// storeHasChannel is nil for --syntax-only.
+	storeHasChannel func(namespace, name string) bool
 }
 
 // declaredNames has what the input declares in one store namespace.
@@ -53,7 +53,7 @@ type declaredNames struct {
 }
 
 func newNameCheck(in *checkInput, opts *checkOptions) nameCheck {
-	n := nameCheck{namespace: opts.namespace, byNamespace: map[string]*declaredNames{}, hasNoStore: opts.syntaxOnly}
+	n := nameCheck{namespace: opts.namespace, byNamespace: map[string]*declaredNames{}}
 	for _, set := range in.Sets {
 		names, keys := n.in(set.Namespace), keysOf(set)
 		for _, key := range keys {
@@ -102,15 +102,20 @@ func foldersOf(c exchange.Consumer) []string {
 	return []string{c.Prefix}
 }
 
-// checkChannel returns an error if a field's channel isn't in the input, and looks like a typo of one that is.
+// checkChannel returns an error if a field's channel is in neither the input nor the store, and looks like a typo of
+// one in the input.
 func (n nameCheck) checkChannel(field, namespace, name string) error {
 	if _, exists := n.in(namespace).channels[name]; exists || name == "" {
 		return nil
 	}
 	for _, other := range n.in(namespace).channelNames {
-		if remedy.IsTypo(name, other) {
-			return fmt.Errorf("%s names the channel %s, which isn't in the input; did you mean %s?", field, name, other)
+		if !remedy.IsTypo(name, other) {
+			continue
 		}
+		if n.storeHasChannel != nil && n.storeHasChannel(cmp.Or(namespace, n.namespace), name) {
+			return nil
+		}
+		return fmt.Errorf("%s names the channel %s, which isn't in the input; did you mean %s?", field, name, other)
 	}
 	return nil
 }
@@ -165,7 +170,8 @@ func (n nameCheck) checkSet(set exchange.DeclaredSet) error {
 func (n nameCheck) checkConsumer(c exchange.Consumer) error {
 	if c.Kind == "ConfigChannel" {
 		for _, layer := range c.Layers {
-			if n.hasNoStore && n.lacks(c.Namespace, layer) {
+			// A store knows better whether a layer was left empty on purpose.
+			if n.storeHasChannel == nil && n.lacks(c.Namespace, layer) {
 				return fmt.Errorf("spec.layers names the folder %q, which has no keys; correct it, or add a file", layer)
 			}
 		}

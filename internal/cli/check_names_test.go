@@ -58,3 +58,17 @@ func TestCheckFindsUnmatchedNames(t *testing.T) {
 		g.want("check shop - --syntax-only", strings.Replace(namedResources, c.old, c.edited, 1), status, c.problem)
 	}
 }
+
+func TestCheckAcceptsSimilarChannelOfStore(t *testing.T) {
+	g := newAPIFixture(t)
+	const input = `
+{apiVersion: conclave.dev/v1, kind: ConfigSet, metadata: {name: cart}, spec: {prefix: cart/, data: {a: b}}}
+---
+{apiVersion: conclave.dev/v1, kind: ConfigChannel, metadata: {name: cart}, spec: {prefix: cart/}}
+---
+{apiVersion: conclave.dev/v1, kind: ConfigExport, metadata: {name: web}, spec: {source: {channel: card}}}
+`
+	g.want("check shop -", input, exitUsage, "did you mean cart?")
+	g.want("channel set shop card --prefix card/", "", exitOK, "")
+	g.want("check shop -", input, exitOK, "")
+}

@@ -47,6 +47,8 @@ func (r *reconciler) mayGetOtherContent(ctx context.Context, o *observed) bool {
 	}
 	cluster := configsync.ClusterKey(o.export, spec.Cluster)
 	namespace := cmp.Or(spec.Source.Namespace, o.export.Namespace)
-	return spec.Source.Channel != "" &&
-		configsync.AwaitsRelease(ctx, r.driver.Cache, cluster, namespace, spec.Source.Channel)
+	// After a withdrawal, the ConfigSet fails the deploy. A stalled export would fail the correction too, which doesn't
+	// change the export's generation.
+	hasNewKeys, _ := configsync.AwaitsRelease(ctx, r.driver.Cache, cluster, namespace, spec.Source.Channel)
+	return hasNewKeys
 }

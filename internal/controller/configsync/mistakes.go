@@ -56,16 +56,30 @@ var restingReasons = []string{
 	v1.ReasonChannelTaken,
 }
 
+// stoppedReasons are the Ready reasons of a ConfigChannel whose new keys get a rollout only after somebody acts, or
+// at a retry.
+var stoppedReasons = []string{
+	v1.ReasonWithdrawn, v1.ReasonUndone, v1.ReasonNoKeys, v1.ReasonLayerEmptied, v1.ReasonRolloutRefused,
+	v1.ReasonAfterWithdrawn, v1.ReasonAfterInvalid, v1.ReasonSyncPaused,
+}
+
 // AwaitsRelease reports whether a channel's ConfigChannel has keys that aren't released yet. A file that the stable
-// release lacks is no mistake meanwhile, because its rollout may take hours. A failed read counts as true.
-func AwaitsRelease(ctx context.Context, cache client.Reader, cluster client.ObjectKey, namespace, name string) bool {
+// release lacks may then still come, although its rollout may take hours. isUnderWay is set if that needs nobody to
+// act. After a failed read, both results are true.
+func AwaitsRelease(
+	ctx context.Context, cache client.Reader, cluster client.ObjectKey, namespace, name string,
+) (hasNewKeys, isUnderWay bool) {
 	var all v1.ConfigChannelList
 	if err := cache.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil {
-		return true
+		return true, true
 	}
-	return slices.ContainsFunc(all.Items, func(c v1.ConfigChannel) bool {
+	for i := range all.Items {
+		c := &all.Items[i]
 		isNamed := c.Name == name && cmp.Or(c.Spec.Namespace, c.Namespace) == namespace &&
-			ClusterKey(&c, c.Spec.Cluster) == cluster
-		return isNamed && !slices.Contains(restingReasons, ReadyReason(&c.Status.SyncStatus))
-	})
+			ClusterKey(c, c.Spec.Cluster) == cluster
+		if reason := ReadyReason(&c.Status.SyncStatus); isNamed && !slices.Contains(restingReasons, reason) {
+			return true, !slices.Contains(stoppedReasons, reason)
+		}
+	}
+	return false, false
 }

@@ -207,7 +207,8 @@ func TestChannelSurvivesRestartsAndRestores(t *testing.T) {
 	}
 	restore := func(live *unstructured.Unstructured, id, reason string) {
 		s.patchStatus(s.cluster, `{"clusterID": null}`)
-		s.await(live, "StoreUnavailable")
+		// After a delivered change, Ready stays True, and only a condition of this name shows the outage.
+		eventually(t, "StoreUnavailable", func() string { return s.field(live, "status.conditions") })
 		replace(backup, dir)
 		s.patchStatus(s.cluster, `{"clusterID": "`+id+`"}`)
 		eventually(t, id, func() string { return s.field(live, "status.caughtUpClusterID") })

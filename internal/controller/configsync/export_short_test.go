@@ -39,7 +39,8 @@ func TestExportOfChannelLayers(t *testing.T) {
 	s.awaitData(dotenv, "db.prod")
 
 	s.drop(s.pay, "app/prod/a.json")
-	s.release(true)
+	_, err := s.store.StartRollout(store.WithForce(t.Context()), s.pay, "live", store.StartOptions{Now: true})
+	must(t, err)
 	s.awaitData(s.await(files, "SourceEmpty", `Overlay "app/prod/" was emptied`), "db.prod")
 	s.awaitData(s.await(dotenv, "SourceEmpty", `"app/prod/a.json" was deleted`), "db.prod")
 	s.release(true, "app/prod/a.json", `{"host": "db.prod"}`)
@@ -77,7 +78,7 @@ func TestChannelRollsOutChangedLayers(t *testing.T) {
 	tier.Long(t)
 	s := sharedKube(t).newFixture(t, 1)
 	s.operate(quick, false)
-	s.set(s.pay, "app", "prefix: app/, data: {base/a: base, eu/a: eu, prod/a: prod}")
+	set := s.set(s.pay, "app", "prefix: app/, data: {base/a: base, eu/a: eu, prod/a: prod}")
 	export := s.export(s.pay, "web", "source: {channel: live}, format: Env")
 	for _, step := range []struct{ layers, value string }{
 		{"app/base/, app/eu/, app/prod/", "prod"},
@@ -94,6 +95,7 @@ func TestChannelRollsOutChangedLayers(t *testing.T) {
 		eventually(t, stable+" Complete", func() string {
 			return s.field(export, "status.delivery.release") + " " + s.field(export, "status.delivery.state")
 		})
+		s.await(set, "Delivered")
 		s.awaitIdle(live)
 	}
 }

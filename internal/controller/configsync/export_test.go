@@ -185,5 +185,6 @@ func TestTakeoverGoesOnWithAddedEntry(t *testing.T) {
 	web := s.newApp(s.pay, "web", 0)
 	s.awaitData(s.await(web.export, "ConfigMapTaken", `its entries ["KEY"]`), "map[KEY:only MODE:first]")
 	s.set(s.pay, "web", "prefix: web/, data: {MODE: second, KEY: only}")
-	s.awaitData(s.await(web.export, "Synced"), "map[KEY:only MODE:second]")
+	s.awaitData(web.export, "map[KEY:only MODE:second]")
+	s.await(web.export, "Synced")
 }

@@ -29,9 +29,14 @@ func TestFilesSampleFromKustomize(t *testing.T) {
 	apply := func() {
 		built := output(t, filepath.Join(os.Getenv("KUBEBUILDER_ASSETS"), "kubectl"), "kustomize", dir+"/samples/files")
 		must(t, os.WriteFile(dir+"/built.yaml", []byte(built), 0o600))
+		want := "ConfigSet web: valid; keys: 2, 0 with a schema in namespace " + s.home + "\n"
+		if len(objects) == 0 { // The store has neither a schema nor one of the keys.
+			want = "warning: no schema of namespace " + s.home +
+				" applies to these keys; check the namespace, and --prefix or spec.prefix\n" + want
+		}
 		s.equal("check",
 			output(t, filepath.Join(s.bin, "conclave"), "check", s.home, dir+"/built.yaml", "--endpoint=http://"+s.address),
-			"ConfigSet web: valid; keys: 2, 0 with a schema in namespace "+s.home+"\n")
+			want)
 		for manifest := range strings.SplitSeq(built, "\n---\n") {
 			object := s.apply(s.home, manifest+"\n")
 			objects[object.GetKind()] = object

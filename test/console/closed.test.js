@@ -49,11 +49,11 @@ test('a user with one folder finds it, publishes a change, and is told what is c
   await look(page, 'tray');
   await publish(page);
   assert.equal((await entry(cluster, 'shop/staging/pool')).text, '20');
-  for (const hash of ['#/keys/shop/prod/', '#/keys/demo/', '#/environments/demo/', '#/environments/shop/?env=base/&env=base/,prod/']) {
+  for (const hash of ['#/keys/shop/prod/', '#/keys/demo/', '#/environments/demo/', '#/environments/shop/', '#/effective/demo/', '#/environments/shop/?env=base/&env=base/,prod/']) {
     await go(page, '#/cluster');
     await go(page, hash);
     await see(page.locator('#content'), /No access|lacks a right/);
-    assert.doesNotMatch(await page.locator('main').innerText(), /No keys|have no keys|No environments/, hash);
+    assert.doesNotMatch(await page.locator('main').innerText(), /No keys|have no keys|No environments|No layers/, hash);
   }
 });
 

@@ -190,10 +190,9 @@ test("prod's rollout names a change of the base that staging has withdrawn", asy
   const page = await visit(t, 'shared');
   await go(page, '#/rollouts/shared/?channel=prod-eu');
   await click(page, 'Start rollout');
-  const warning = 'base/pool was withdrawn in channel staging';
-  await see(page.getByRole('dialog'), warning);
+  await see(page.getByRole('dialog').locator('.change', { hasText: 'pool' }), 'This was withdrawn in channel staging');
   assert.doesNotMatch(await page.getByRole('dialog').textContent(), /staging\/host/);
   await act('shared', 'prod-eu', { action: 'start' });
   await page.reload();
-  await see(page, warning);
+  await see(page, 'base/pool was withdrawn in channel staging');
 });

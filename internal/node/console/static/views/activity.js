@@ -8,7 +8,6 @@ import { folderOf, link } from '../lib/route.js';
 import { icon } from '../ui/icons.js';
 import { pagedList } from '../ui/list.js';
 import { author, avatar, badge, bidiText, emptyState, linkButton, relativeTime } from '../ui/parts.js';
-import { welcome } from './namespaces.js';
 import { revertButton } from './revert.js';
 /** @import {Caller} from '../lib/rights.js' */
 /** @import {StoreContext} from './pages.js' */
@@ -40,7 +39,7 @@ const TONES = {
 const authors = new Set();
 
 /** Returns the feed, filtered by the URL's parameters. @param {StoreContext} context */
-export function activityFeed({ query, caller, signal }) {
+export function activityFeed({ query, signal }) {
   const [namespace, by, prefix, hours, kind] = ['namespace', 'author', 'prefix', 'hours', 'kind']
     .map((name) => query.get(name) ?? '');
   const suggestions = h('datalist', { id: 'authors' });
@@ -84,7 +83,7 @@ export function activityFeed({ query, caller, signal }) {
       empty: filtered
         ? emptyState('search', 'No changes match', 'An author needs its full name, such as token:ci.',
           linkButton('Clear the filters', '#/'))
-        : welcome(caller, signal),
+        : emptyState('pulse', 'No recent changes', 'Changes to the keys that you may read appear here as they happen.'),
     })));
 }
 

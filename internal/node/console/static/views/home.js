@@ -6,7 +6,7 @@ import { watchChanges } from '../lib/follow.js';
 import { diagnose } from '../lib/health.js';
 import { notice } from '../ui/parts.js';
 import { activityFeed } from './activity.js';
-import { namespaceList } from './namespaces.js';
+import { namespaceList, welcome } from './namespaces.js';
 import { serviceList } from './services.js';
 /** @import {StoreContext} from './pages.js' */
 
@@ -17,7 +17,7 @@ export function homeView(context) {
   return h('div', { class: 'workspace home' },
     h('div', { class: 'sidebar' }, namespaceList(caller, signal)),
     h('div', { id: 'content', class: 'stack', tabindex: -1 },
-      findings(signal), serviceList(signal), activityFeed(context)));
+      findings(signal), welcome(caller, signal), serviceList(signal), activityFeed(context)));
 }
 
 /** Returns an element that shows the cluster's health problems. @param {AbortSignal} signal */

@@ -1,5 +1,6 @@
 // The home page's list of namespaces, and the welcome message for an empty store.
-import { fill, h } from '../lib/dom.js';
+import { h } from '../lib/dom.js';
+import { childController, keepFresh } from '../lib/events.js';
 import { count, size } from '../lib/format.js';
 import { NEARLY_FULL } from '../lib/health.js';
 import { get } from '../lib/http.js';
@@ -66,25 +67,30 @@ function row({ namespace, keys, bytes = 0, quotaBytes }) {
 }
 
 /**
- * Returns the feed's empty state. It checks for namespaces, because a store with keys can also have no history.
+ * Returns an element that says how to write the first key, until the store has one. The feed can't tell that, because
+ * a closed store starts with a change of its access rules.
  * @param {Caller} caller
  * @param {AbortSignal} signal
  */
 export function welcome(caller, signal) {
-  const element = h('div', {},
-    emptyState('pulse', 'No recent changes', 'Changes to the keys that you may read appear here as they happen.'));
-  const start = () => emptyState('layers', 'The store is empty',
+  if (scopes(caller, 'write').length === 0) return undefined;
+  const element = h('div', { class: 'card', hidden: true }, emptyState('layers', 'The store is empty',
     'The first key creates its namespace. Write one here, or from a shell and watch it appear.',
     // A closed store refuses a request without credentials.
     command(caller.mode === 'enforced'
       ? 'conclave put demo greeting --value hello'
       : `printf hello | curl -T - -H 'Content-Type: text/plain' ${new URL('../v1/kv/demo/greeting', location.href)}`),
     h('div', { class: 'row' },
-      button('Create the first key', askForName, 'primary'), linkButton('See how Raft works', '#/tour')));
-  if (scopes(caller, 'write').length > 0) {
-    get('namespaces', { limit: 1 }, signal)
-      .then(({ namespaces }) => namespaces.length === 0 && fill(element, start()), () => {});
-  }
+      button('Create the first key', askForName, 'primary'), linkButton('See how Raft works', '#/tour'))));
+  const whileEmpty = childController(signal);
+  keepFresh(whileEmpty.signal, () => get('namespaces', { limit: 1 }, signal).then(({ namespaces }) => {
+    element.hidden = namespaces.length > 0;
+    if (element.hidden) {
+      whileEmpty.abort();
+      element.remove();
+    }
+    return true;
+  }, (error) => !error.retryable));
   return element;
 }
 

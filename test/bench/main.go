@@ -68,7 +68,7 @@ func command() *cobra.Command {
 			panic(err) // the flag is defined above
 		}
 	}
-	c.AddCommand(profileCommand(), compareCommand(), soakCommand(), bareCommand(), barePollsCommand())
+	c.AddCommand(featuresCommand(), profileCommand(), compareCommand(), soakCommand(), bareCommand(), barePollsCommand())
 	return c
 }
 

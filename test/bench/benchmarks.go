@@ -230,6 +230,15 @@ var benchmarks = []benchmark{
 		targets:        minThroughputRatio(0.85),
 	},
 	{
+		id:             "W2-go-plain",
+		title:          "put 256 B without idempotency keys, 256 Go clients",
+		run:            workload{clients: 256, size: 256, do: put}.run,
+		cluster:        clusterConfig{workersPerGoClient: 1, omitsKeys: true},
+		workersPerConn: sharedWorkers,
+		long:           true,
+		targets:        minThroughputRatio(0.85),
+	},
+	{
 		id:        "M2",
 		title:     "memory of 50 files with 100 versions each",
 		fixedWork: true,

@@ -38,6 +38,8 @@ type clusterConfig struct {
 	quota int64
 	// workersPerGoClient, if above 0, is how many workers share a pkg/client. Otherwise each has a plain HTTP client.
 	workersPerGoClient int
+	// omitsKeys makes those clients put without an idempotency key, as etcd's do.
+	omitsKeys bool
 }
 
 func (s conclave) name() string { return s.label }
@@ -75,6 +77,7 @@ func (s conclave) start(ctx context.Context) (deployment, error) {
 	d := &conclaveCluster{cluster: c}
 	if s.workersPerGoClient > 0 {
 		d.goClients = newGoClientPool(s.workersPerGoClient)
+		d.goClients.omitsKeys = s.omitsKeys
 	}
 	token := filepath.Join(c.dir, "token")
 	if err := os.WriteFile(token, []byte(adminToken), 0o600); err != nil {

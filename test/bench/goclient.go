@@ -9,8 +9,8 @@ import (
 	goclient "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// goClient puts, gets and lists through pkg/client with its default options. Each put has an idempotency key, as
-// the command line's do. The other operations only prepare a workload, and use plain HTTP.
+// goClient puts, gets and lists through pkg/client with its default options. The other operations only prepare a
+// workload, and use plain HTTP.
 type goClient struct {
 	*httpClient
 	store *goclient.Client
@@ -20,6 +20,8 @@ type goClient struct {
 // goClientPool shares pkg/client objects between workers, in the same groups as etcdCluster.connect.
 type goClientPool struct {
 	workersPerClient int
+	// omitsKeys is set if puts have no idempotency key. Otherwise each has one, as the command line's do.
+	omitsKeys bool
 
 	mu sync.Mutex
 	// newest holds the newest client of each endpoint, which further workers may join.
@@ -60,7 +62,11 @@ func (p *goClientPool) leave(endpoint string) {
 }
 
 func (c goClient) put(ctx context.Context, key string, value []byte) error {
-	_, err := c.store.Put(ctx, namespace, key, value, goclient.PutOptions{IdempotencyKey: goclient.NewIdempotencyKey()})
+	var options goclient.PutOptions
+	if !c.pool.omitsKeys {
+		options.IdempotencyKey = goclient.NewIdempotencyKey()
+	}
+	_, err := c.store.Put(ctx, namespace, key, value, options)
 	return err
 }
 

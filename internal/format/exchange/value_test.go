@@ -12,7 +12,8 @@ import (
 func TestCheckKeyReportsWhatNodesRefuse(t *testing.T) {
 	deep := strings.Repeat("[", 65) + strings.Repeat("]", 65)
 	for _, value := range []string{"{{ x }}", "!Ref x", ".inf", "!!binary AA==", "{<<: 1}", "1.0e+999", "&a [*a]", deep} {
-		if got := CheckKey(new(document.Workspace), "k", []byte("a: 0755\nb: "+value), yamlType); len(got) != 2 || got[1].Line != 2 {
+		got := CheckKey(new(document.Workspace), "k", []byte("a: 0755\nb: "+value), yamlType)
+		if len(got) != 2 || got[1].Line != 2 {
 			t.Errorf("%s: got %v, want a second warning, for line 2", value, got)
 		}
 	}

@@ -38,7 +38,8 @@ func TestACachingWorkspaceKeepsTheLimitOfAllSources(t *testing.T) {
 	if err := caching.CheckFile(sources[0]); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := caching.RenderFile(sources, fileOptions{}); !strings.Contains(fmt.Sprint(err), "with the earlier sources") {
+	_, err := caching.RenderFile(sources, fileOptions{})
+	if !strings.Contains(fmt.Sprint(err), "with the earlier sources") {
 		t.Errorf("got %v, want the limit of nodes", err)
 	}
 }

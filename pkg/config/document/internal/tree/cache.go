@@ -79,7 +79,8 @@ func (c *Cache) keep(source *parsedSource) {
 }
 
 func (f *Forest) hasRoomFor(other *Forest) bool {
-	return f.Budget.Nodes+other.Budget.Nodes <= docmodel.MaxNodes && f.yamlBytes+other.yamlBytes <= docmodel.MaxRenderBytes
+	return f.Budget.Nodes+other.Budget.Nodes <= docmodel.MaxNodes &&
+		f.yamlBytes+other.yamlBytes <= docmodel.MaxRenderBytes
 }
 
 // appendCopy appends copies of the documents of another forest, as if f had parsed them from source. The other forest

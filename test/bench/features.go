@@ -68,12 +68,15 @@ func (o featuresOptions) run(ctx context.Context, out io.Writer) (err error) {
 			return fmt.Errorf("%d services: %w", services, err)
 		}
 	}
-	fmt.Fprintf(out, "Each cell has the figures for %d and %d services.\n\n", o.services, inputFactor*o.services)
+	fmt.Fprintf(out, "Each cell has the figures for %d and %d services. The last two columns have their growth.\n\n",
+		o.services, inputFactor*o.services)
 	return writeFeatureCosts(out, features, costs[0], costs[1])
 }
 
 // measure runs all features in order against one member.
-func (o featuresOptions) measure(ctx context.Context, d *conclaveCluster, services int) (all []featureCost, err error) {
+func (o featuresOptions) measure(
+	ctx context.Context, d *conclaveCluster, services int,
+) (all []featureCost, err error) {
 	r := &featureRun{cli: o.cli, http: d.admin(0), agents: map[string]*server{}}
 	defer r.close()
 	if r.dir, err = filepath.Abs(filepath.Join(d.dir, "input")); err != nil {
@@ -147,7 +150,7 @@ func writeFeatureCosts(out io.Writer, all []feature, small, large []featureCost)
 	cells := func(a, b usage) string {
 		return fmt.Sprintf("%d, %d | %d, %d", a.cpu.Milliseconds(), b.cpu.Milliseconds(), a.peak>>20, b.peak>>20)
 	}
-	fmt.Fprintln(out, "| Interface | Feature | Client, ms | Client, MiB | Member, ms | Member, MiB | Growth of CPU | of memory |")
+	fmt.Fprintln(out, "| Interface | Feature | Client, ms | Client, MiB | Member, ms | Member, MiB | CPU | Memory |")
 	fmt.Fprintln(out, "|---|---|---:|---:|---:|---:|---:|---:|")
 	for i, f := range all {
 		a, b := small[i], large[i]

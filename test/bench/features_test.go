@@ -20,7 +20,8 @@ func TestOnlyAFeatureThatGrowsFasterThanItsInputFails(t *testing.T) {
 	if want := "a, square: 10 times the input takes 90 times the CPU"; fmt.Sprint(err) != want {
 		t.Errorf("got the error %v, want %s", err, want)
 	}
-	if want := "| a | linear | 0, 0 | 0, 0 | 100, 1100 | 1, 1 | 11.0× | 1.0× |"; !strings.Contains(table.String(), want) {
+	want := "| a | linear | 0, 0 | 0, 0 | 100, 1100 | 1, 1 | 11.0× | 1.0× |"
+	if !strings.Contains(table.String(), want) {
 		t.Errorf("the table lacks %s:\n%s", want, &table)
 	}
 }

@@ -52,7 +52,7 @@ var costRows = []costRow{
 	{wide.Nothing, "export shop --prefix misc/", ""},
 	{wide.Nothing, "list shop --prefix misc/", ""},
 	{wide.Namespaces, "list", ""},
-	{wide.Keys | wide.Namespaces, "search staging", ""},
+	{wide.Keys | wide.Channels | wide.Namespaces, "search staging", ""},
 	{wide.Nothing, "history shop misc/a", ""},
 	{wide.Nothing, "log shop --from $PREV", ""},
 	{wide.Nothing, "watch shop --prefix misc/ --initial", ""},

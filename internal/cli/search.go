@@ -210,17 +210,33 @@ func (r *searchRun) searchRelease(ctx context.Context, place searchMatch, scope 
 		folders = []string{release.Prefix}
 	}
 	for _, folder := range folders {
-		if err := r.searchPrefix(ctx, place, folder); err != nil {
+		if err := r.searchDifferences(ctx, place, folder); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// searchPrefix searches the keys under a prefix. place names their namespace, and any release.
+// searchDifferences searches those keys of a release's folder that differ from the live keys. The others would repeat
+// the search of the live keys, once for each channel that shares the folder.
+func (r *searchRun) searchDifferences(ctx context.Context, place searchMatch, folder string) error {
+	ctx, cancel := context.WithTimeout(ctx, r.env.Timeout)
+	defer cancel()
+	options := client.DiffOptions{Prefix: folder, FromRelease: place.Release}
+	for difference, err := range r.client.Diff(ctx, place.Namespace, options) {
+		if err == nil && difference.Before != nil {
+			err = r.searchEntry(place, difference.Before)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// searchPrefix searches the live keys under a prefix. place names their namespace.
 func (r *searchRun) searchPrefix(ctx context.Context, place searchMatch, prefix string) error {
 	list := client.ListOptions{Prefix: prefix, Values: true, Limit: config.MaxListLimit}
-	list.Release = place.Release
 	for {
 		page, err := withTimeout(ctx, r.env, func(ctx context.Context) (*client.Page, error) {
 			return r.client.List(ctx, place.Namespace, list)

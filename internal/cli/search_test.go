@@ -98,6 +98,17 @@ func TestSearchFindsWhatAChannelStillServes(t *testing.T) {
 	}
 }
 
+func TestSearchShowsNoSensitiveValueOfARelease(t *testing.T) {
+	g := newAPIFixture(t)
+	g.want("put pay secrets/db --value hunter2", "", 0, "")
+	g.want("channel set pay a --prefix secrets/", "", 0, "")
+	g.want("rollout start pay a", "", 0, "")
+	g.want("delete pay secrets/db", "", 0, "")
+	g.want("search hunter2", "", 0, "secrets/db (channel a, ")
+	g.want("access sensitive add pay secrets/", "", 0, "")
+	g.want("search hunter2 --admin", "", exitNotFound, `their values are sensitive: "pay/secrets/db"`)
+}
+
 func TestSearchRefusesBadArguments(t *testing.T) {
 	g := newAPIFixture(t)
 	g.want("search ''", "", exitUsage, "TEXT must be 1 to 512 bytes")

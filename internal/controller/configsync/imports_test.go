@@ -176,7 +176,7 @@ func TestImportedValueBreaksOneService(t *testing.T) {
 func TestImportGivesUpACandidateThatItCannotFollow(t *testing.T) {
 	tier.Long(t)
 	s := newImportFixture(t)
-	cart := s.service(s.shop, "cart", "")
+	cart := s.service(s.shop, "cart", "prod/x: '0'")
 	s.await(s.ownChannel(s.shop, "cart", "silence: 10s, bake: 1h"), "Synced")
 	s.runProgram(s.shop, "cart", func(string) {})
 	s.awaitImport(cart, "state:Current")
@@ -185,15 +185,15 @@ func TestImportGivesUpACandidateThatItCannotFollow(t *testing.T) {
 	s.awaitImport(cart, "state:Trying")
 	s.await(s.set(s.shop, "cart", "prefix: cart/, "+s.importing("kafka", "kafka.yaml, typo.yaml")), "ImportMissing")
 	s.shareMode("v1")
-	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1")
+	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1 cart/prod/x=0")
 
-	s.service(s.shop, "cart", "")
+	s.service(s.shop, "cart", "prod/x: '0'")
 	s.shareMode("v3")
-	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v3")
+	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v3 cart/prod/x=0")
 	s.awaitImport(cart, "state:Trying")
 	s.letImport()
 	s.awaitImport(cart, "state:Failed")
-	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1")
+	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1 cart/prod/x=0")
 	s.service(s.shop, "cart", "prod/x: '1'")
 	s.awaitKeys(s.shop, "cart/base/kafka.yaml=mode: v1 cart/prod/x=1")
 }
@@ -210,7 +210,7 @@ func TestImportCanSatisfyANewSchema(t *testing.T) {
 	cart := s.await(requiring("kafka", "tls"), "SchemaViolation")
 
 	// Another service gives the verdict, and the platform's pipeline learns of the one that gave none.
-	s.awaitImport(s.service(s.shop, "mail", ""), "state:Current")
+	s.awaitImport(s.service(s.shop, "mail", "prod/x: '1'"), "state:Current")
 	s.await(s.ownChannel(s.shop, "mail", fastPolicy), "Synced")
 	s.runProgram(s.shop, "mail", func(string) {})
 	s.share("prod/kafka.yaml: '{mode: v1, tls: a}'")

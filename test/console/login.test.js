@@ -147,7 +147,8 @@ test('a watch, a long poll and the console command handle the expiry of an ID to
   outdate(alice);
   await alice.run(['whoami']);
   // With a second endpoint, the console command runs its proxy.
-  const [watch, proxy] = [alice.start(['watch', 'pay', '--initial']), alice.start(['console', '--print-url', '--endpoint', cluster.url])];
+  const connection = ['--endpoint', `${cluster.url},${cluster.url}`];
+  const [watch, proxy] = [alice.start(['watch', 'pay', '--initial']), alice.start(['console', '--print-url'], { connection })];
   t.after(() => [watch.stop(), proxy.stop()]);
   await watch.match(/pool/);
   const [, base, secret] = await proxy.match(/(http\S+)\/console\/#token=(\S+)\n/);

@@ -179,7 +179,7 @@ test('a revert keeps a later edit of another field, and Enter overrides no error
   await see(page, 'Only the button publishes it');
   await page.getByLabel('Message').fill('clicked');
   await until('the click publishes', async () => (await entry(cluster, 'field/n.json')).text === '{' || await control(page, 'Publish anyway').click({ timeout: 2000 }));
-  assert.equal((await (await cluster.request('GET', '/v1/revisions/field')).json()).revisions[0].reason, 'clicked');
+  assert.equal((await (await cluster.request('GET', '/v1/revisions/field')).json()).revisions[0].reason, '[forced] clicked');
 });
 
 test('whatever differs looks different in the diff of a rollout', async (t) => {

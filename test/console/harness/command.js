@@ -24,8 +24,8 @@ export class User {
   }
 
   /** Starts a command. `ended` gives its status and output, and `match` waits for output. */
-  start(args, { input = '', env } = {}) {
-    const child = spawn(program, [...args, ...this.connection, '--timeout', '1m'], {
+  start(args, { input = '', env, connection = this.connection } = {}) {
+    const child = spawn(program, [...args, ...connection, '--timeout', '1m'], {
       env: { HOME: this.home, PATH: process.env.PATH, BROWSER: 'true', ...this.env, ...env },
     });
     const stop = () => child.kill();

@@ -212,6 +212,12 @@ func TestChannelSurvivesRestartsAndRestores(t *testing.T) {
 		replace(backup, dir)
 		s.patchStatus(s.cluster, `{"clusterID": "`+id+`"}`)
 		eventually(t, id, func() string { return s.field(live, "status.caughtUpClusterID") })
+		// If the ConfigSet wrote its keys only after the test's next step, they would count as a new change.
+		set := live.DeepCopy()
+		set.SetKind("ConfigSet")
+		set.SetName("app")
+		eventually(t, "cluster "+id, func() string { return "cluster " + s.field(set, "status.observedClusterID") })
+		s.await(set, "Synced")
 		s.await(live, reason)
 	}
 	live := s.channel(s.pay, "")

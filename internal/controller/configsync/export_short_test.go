@@ -11,7 +11,14 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// setLayers gives the channel live layers, and starts a rollout.
+// forceRollout starts a rollout that the store would refuse, so that the exports have to deal with it.
+func (s *fixture) forceRollout(now bool) {
+	s.t.Helper()
+	_, err := s.store.StartRollout(store.WithForce(s.t.Context()), s.pay, "live", store.StartOptions{Now: now})
+	must(s.t, err)
+}
+
+// setLayers gives the channel live layers, and forces a rollout.
 func (s *fixture) setLayers(now bool, layers ...string) {
 	s.t.Helper()
 	policy := store.ChannelPolicy{
@@ -19,7 +26,7 @@ func (s *fixture) setLayers(now bool, layers ...string) {
 	}
 	_, err := s.store.SetChannel(s.t.Context(), s.pay, "live", policy, store.ChannelWriteOptions{})
 	must(s.t, err)
-	s.release(now)
+	s.forceRollout(now)
 }
 
 // TestExportOfChannelLayers runs exports that name only their channel, next to two that omit its overlay.
@@ -39,8 +46,7 @@ func TestExportOfChannelLayers(t *testing.T) {
 	s.awaitData(dotenv, "db.prod")
 
 	s.drop(s.pay, "app/prod/a.json")
-	_, err := s.store.StartRollout(store.WithForce(t.Context()), s.pay, "live", store.StartOptions{Now: true})
-	must(t, err)
+	s.forceRollout(true)
 	s.awaitData(s.await(files, "SourceEmpty", `Overlay "app/prod/" was emptied`), "db.prod")
 	s.awaitData(s.await(dotenv, "SourceEmpty", `"app/prod/a.json" was deleted`), "db.prod")
 	s.release(true, "app/prod/a.json", `{"host": "db.prod"}`)
@@ -85,6 +91,7 @@ func TestChannelRollsOutChangedLayers(t *testing.T) {
 		{"app/base/, app/prod/, app/eu/", "eu"},
 		{"app/base/, app/prod/", "prod"},
 	} {
+		delivered := s.field(set, "status.deliveredDigest")
 		live := s.channel(s.pay, "layers: ["+step.layers+"]")
 		eventually(t, "A:"+step.value, func() string {
 			_, _ = s.store.PromoteRollout(t.Context(), s.pay, "live", store.RolloutOptions{}) // No reader reports.
@@ -95,7 +102,11 @@ func TestChannelRollsOutChangedLayers(t *testing.T) {
 		eventually(t, stable+" Complete", func() string {
 			return s.field(export, "status.delivery.release") + " " + s.field(export, "status.delivery.state")
 		})
-		s.await(set, "Delivered")
+		// The ConfigSet's generation stays, so only this digest tells the new verdict from the last one.
+		eventually(t, "true", func() string {
+			digest := s.field(set, "status.deliveredDigest")
+			return fmt.Sprint(digest != delivered && digest != "<nil>")
+		})
 		s.awaitIdle(live)
 	}
 }

@@ -26,7 +26,10 @@ func (s *fixture) awaitFinalStatus(set *unstructured.Unstructured) kstatus.Statu
 	must(s.t, err)
 	sets := new(unstructured.UnstructuredList)
 	sets.SetGroupVersionKind(set.GroupVersionKind())
-	from := &metav1.ListOptions{ResourceVersion: set.GetResourceVersion(), TimeoutSeconds: new(int64(90))}
+	from := &metav1.ListOptions{
+		FieldSelector: "metadata.name=" + set.GetName(), ResourceVersion: set.GetResourceVersion(),
+		TimeoutSeconds: new(int64(90)),
+	}
 	changes, err := api.Watch(s.t.Context(), sets, &client.ListOptions{Namespace: set.GetNamespace(), Raw: from})
 	must(s.t, err)
 	defer changes.Stop()
@@ -223,10 +226,9 @@ func TestRenamedLayerArrivesInAnyOrder(t *testing.T) {
 	applyChannel("set-first", "production")
 	applySet("channel-first", "production")
 	for name := range sets {
-		// Without readers, a rollout runs until somebody ends it.
-		eventually(t, "<nil>", func() string {
-			_, err := s.store.PromoteRollout(t.Context(), s.pay, name, store.RolloutOptions{})
-			return fmt.Sprint(err)
+		eventually(t, "reason:Delivered", func() string {
+			_, _ = s.store.PromoteRollout(t.Context(), s.pay, name, store.RolloutOptions{}) // No reader reports.
+			return s.field(sets[name], "status.conditions")
 		})
 		s.wait(name, 0, "has the keys")
 	}

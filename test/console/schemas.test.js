@@ -22,7 +22,7 @@ test('the keyboard attaches, edits and removes a schema, and sees the keys that 
   await text(page).fill('{\n"type": 7,\n');
   await page.locator('.editor-gutter .danger').waitFor();
   await text(page).fill('{"require": ["host"]}');
-  await see(page, 'did you mean "required"?');
+  await see(page, 'is misspelled, so it checks nothing; write "required"');
   await text(page).fill(schema(1024));
   await see(page, '1 key would violate this schema');
   await see(control(page, `listen/${MARKUP}`), MARKUP);

@@ -122,7 +122,7 @@ test('a mistyped layer is named before the first rollout, and can be corrected u
   ]) {
     await click(page, 'Edit policy');
     await page.getByLabel('Layers').fill(layers);
-    if (!layers) await page.getByLabel('Prefix').fill('');
+    if (!layers) await page.getByRole('textbox', { name: 'Prefix' }).fill('');
     await click(page, 'Save policy');
     await page.getByRole('dialog').waitFor({ state: 'detached' });
     await see(page, shown);
@@ -196,8 +196,8 @@ test('an override starts with the inherited field, and keeps earlier edits', asy
   assert.deepEqual(JSON.parse(await editor(page).inputValue()), { x: 5 });
   assert.deepEqual(JSON.parse(await override('y of a.json')), { x: 5, y: 2 });
   assert.equal(await override('y of b.properties'), '# ours\ny=2\n');
-  // An alias would mean nothing in the other file, so the editor only shows its value.
-  assert.equal(await override('z of c.yaml'), '');
+  // An alias would mean nothing in the other file, so the copy has its value.
+  assert.equal(await override('z of c.yaml'), 'z: 1\n');
   await see(page.getByRole('region', { name: 'Inherited value' }), /^1$/);
 });
 

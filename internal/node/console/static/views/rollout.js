@@ -236,9 +236,13 @@ class ChannelPage {
     const onPage = ({ changes }) => empty && fill(empty, changes.length > 0
       ? h('p', { class: 'padded muted' }, 'No key differs, but the layers do.')
       : nothingToRollOut(stable));
-    const withdrawn = liveView(signal,
-      async () => await readWithdrawn(diffContext, this.channel, { release: candidate }) ?? null,
-      (found) => withdrawnNotice(found ?? undefined));
+    // A candidate never changes, and the node may refuse its name once its rollout has ended. So ask only once.
+    /** @type {Awaited<ReturnType<typeof readWithdrawn>>} */
+    let known;
+    const withdrawn = liveView(signal, async () => {
+      if (!candidate || !known) known = await readWithdrawn(diffContext, this.channel, { release: candidate });
+      return known ?? null;
+    }, (found) => withdrawnNotice(found ?? undefined));
     withdrawn.classList.add('optional');
     const keyChanges = releaseChanges(diffContext, { ...keysOf(policy), from: stable, to: candidate }, { onEnd, empty });
     keyChanges.classList.add('key-changes');

@@ -194,5 +194,5 @@ test("prod's rollout names a change of the base that staging has withdrawn", asy
   assert.doesNotMatch(await page.getByRole('dialog').textContent(), /staging\/host/);
   await act('shared', 'prod-eu', { action: 'start' });
   await page.reload();
-  await see(page, 'base/pool was withdrawn in channel staging');
+  await see(page.getByRole('region', { name: 'What readers get' }).locator('.change', { hasText: 'pool' }), 'This was withdrawn in channel staging');
 });

@@ -103,7 +103,8 @@ test('an ordinary subfolder, or one service nearby, hides no environment', async
 
 test('a mistyped layer is named before the first rollout, and can be corrected until then', async (t) => {
   await commit(cluster, 'typo', { 'app/base/app.yaml': 'db: base\n', 'app/production/app.yaml': 'db: production\n' });
-  const page = await visit(t, '#/rollouts/typo/');
+  // After a change of the prefix, the page's old diff may ask once more under the old one.
+  const page = await open(t, browser, `${cluster.url}/console/#/rollouts/typo/`, { failedRequests: /404/ });
   await click(page, 'New channel');
   await page.getByLabel('Name', { exact: true }).fill('live');
   await page.getByLabel('Layers').fill('ap/base/, ap/prod/');

@@ -30,7 +30,7 @@ func (o *observed) readBlocker(
 	}
 	switch {
 	case readyReason(first) == v1.ReasonLayerEmptied:
-		// The same commit may still rename the layer, or delete the ConfigChannel.
+		// The same commit may still drop the layer, or delete the ConfigChannel.
 		return configsync.Reasonf(v1.ReasonDeliveryBlocked, "ConfigChannel %s: %s", first.Name, readyMessage(first)), nil
 	case readyReason(first) == v1.ReasonRolloutRefused:
 		return configsync.Reasonf(v1.ReasonKeysRefused, "ConfigChannel %s: %s", first.Name, readyMessage(first)), nil

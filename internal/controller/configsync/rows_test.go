@@ -198,7 +198,7 @@ func TestConfigSetPrefixOwnership(t *testing.T) {
 		for _, name := range twins {
 			all += s.field(s.set(s.shop, name, "prefix: db/, data: {owner: "+name+"}"), "status.conditions")
 		}
-		return fmt.Sprint(strings.Count(all, "Synced"), strings.Count(all, "PrefixTaken"))
+		return fmt.Sprint(strings.Count(all, "Synced"), strings.Count(all, "PrefixTaken status:False type:Ready"))
 	})
 	s.equal("revision after four claims", s.revision(), before+1)
 

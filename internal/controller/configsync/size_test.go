@@ -67,6 +67,9 @@ func TestResourceSizeLimits(t *testing.T) {
 	s.put(s.pay, "db/base/a", "base")
 	var last *unstructured.Unstructured
 	for i := range 9 {
+		for j := range 8 { // An export refuses an overlay without keys.
+			s.put(s.pay, fmt.Sprintf("db/%d%d/b", i, j+1), "")
+		}
 		overlays := strings.ReplaceAll("[db/N1/, db/N2/, db/N3/, db/N4/, db/N5/, db/N6/, db/N7/, db/N8/]", "N", fmt.Sprint(i))
 		last = s.await(s.export(s.shop, fmt.Sprint("e", i),
 			"source: {namespace: "+s.pay+", prefix: db/base/, overlays: "+overlays+"}"), "Synced")

@@ -199,32 +199,32 @@ func TestResourcesArriveInAnyOrder(t *testing.T) {
 	s.wait("import", 1, "kafak has no value yet")
 }
 
-// TestRenamedLayerArrivesInAnyOrder renames a folder in the ConfigSet and in its ConfigChannel, 30 s apart.
-func TestRenamedLayerArrivesInAnyOrder(t *testing.T) {
+// TestDroppedLayerArrivesInAnyOrder removes a folder from the ConfigSet and from its ConfigChannel, 30 s apart.
+func TestDroppedLayerArrivesInAnyOrder(t *testing.T) {
 	tier.Long(t)
 	s := sharedKube(t).newFixture(t, 1)
 	s.operate(quick, false)
-	applySet := func(name, folder string) *unstructured.Unstructured {
-		return s.set(s.pay, name, fmt.Sprintf("prefix: %s/, data: {base/a: one, %s/p: one}", name, folder))
+	applySet := func(name, more string) *unstructured.Unstructured {
+		return s.set(s.pay, name, fmt.Sprintf("prefix: %s/, data: {base/a: one, %s}", name, more))
 	}
-	applyChannel := func(name, folder string) {
-		spec := fmt.Sprintf("prefix: %s/, layers: [%[1]s/base/, %[1]s/%s/], steps: ['1'], bake: 0s", name, folder)
+	applyChannel := func(name, more string) {
+		spec := fmt.Sprintf("prefix: %s/, layers: [%[1]s/base/, %s], steps: ['1'], bake: 0s", name, more)
 		s.apply(s.pay, s.manifest("ConfigChannel", name, spec))
 	}
 	sets := map[string]*unstructured.Unstructured{}
 	for _, name := range []string{"set-first", "channel-first"} {
-		applyChannel(name, "prod")
-		sets[name] = s.await(applySet(name, "prod"), "Delivered")
+		applyChannel(name, name+"/prod/")
+		sets[name] = s.await(applySet(name, "prod/p: one"), "Delivered")
 	}
-	applySet("set-first", "production")
-	applyChannel("channel-first", "production")
+	applySet("set-first", "")
+	applyChannel("channel-first", "")
 	time.Sleep(30 * time.Second)
 	for name, set := range sets {
 		must(t, s.api.Get(t.Context(), client.ObjectKeyFromObject(set), set))
 		s.equal(name+" has failed", s.kstatus(set) == kstatus.FailedStatus, false)
 	}
-	applyChannel("set-first", "production")
-	applySet("channel-first", "production")
+	applyChannel("set-first", "")
+	applySet("channel-first", "")
 	for name := range sets {
 		eventually(t, "reason:Delivered", func() string {
 			_, _ = s.store.PromoteRollout(t.Context(), s.pay, name, store.RolloutOptions{}) // No reader reports.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"iter"
 	"slices"
 	"strings"
@@ -76,7 +77,12 @@ func (v *View) Diff(namespace string, o DiffOptions) (DiffPage, error) {
 			&right.Tombstones)
 	}
 	for key := range keys {
-		d := Difference{Key: key, Before: left.At(&v.journal, key, from), After: right.At(&v.journal, key, to)}
+		d := Difference{Key: key}
+		// Most keys of a release are the same version as on the other side, and needn't be unpacked.
+		before, after := left.PackedAt(&v.journal, key, from), right.PackedAt(&v.journal, key, to)
+		if !bytes.Equal(before, after) {
+			d.Before, d.After = before.Entry(key, v.journal.Authors), after.Entry(key, v.journal.Authors)
+		}
 		if model.SameContent(d.Before, d.After) {
 			equalKeys++
 		} else {

@@ -83,13 +83,12 @@ func (h *Handler) readBatch(w http.ResponseWriter, r *http.Request, to target) e
 	readOpts.ReleaseNamespace = batch.Items[0].Namespace
 	view, meta, err := to.call.View(r.Context(), readOpts)
 	if err != nil {
-		// A batch uses POST, so its errors must say that nothing was written.
-		return problem.NotApplied(fmt.Errorf("read a batch: %w", err))
+		return fmt.Errorf("read a batch: %w", err)
 	}
 	reply := replyBuffer{gate: h.gate, hides: sensitiveFilter(r, to)}
 	defer reply.release()
 	if err := reply.batch(&batch, view, meta.Revision); err != nil {
-		return problem.NotApplied(err)
+		return err
 	}
 	setMetaHeaders(w.Header(), meta)
 	w.Header().Set("Content-Type", "application/json")

@@ -48,6 +48,8 @@ func effectiveCases() []statusCase {
 			errorCases(400, "unsupported", with("/pay", "/pay?x=1")),
 			errorCases(400, "invalid_key", with(".yaml", "//b")),
 			errorCases(400, "malformed", jsonPost(valid.target, "{}")),
+			errorCases(415, "unsupported_media_type", request{method: "POST", target: valid.target, body: valid.body}),
+			errorCases(415, "unsupported_encoding", jsonPost(valid.target, valid.body, "Content-Encoding: gzip")),
 			errorCases(413, "too_large", jsonPost(valid.target, strings.Repeat(" ", 8<<20+1))))
 		if valid.body != oneUndo {
 			cases = slices.Concat(cases, errorCases(400, "invalid_prefix", with("base/", "/")),
@@ -68,7 +70,13 @@ func effectiveCases() []statusCase {
 	noRelease := failure("preview of no release", nil, jsonPost(preview, `{"channel":"live","release":"v9"}`),
 		404, "no_release", "rejected", false)
 	noRelease.prepare = func(a *api) { a.do(jsonPut(liveChannel, `{}`)) }
-	return slices.Concat(cases, []statusCase{tooMany, noRelease},
+	pruned := failure("preview of a pruned revision", nil, jsonPost(preview, `{"channel":"live","revision":1}`),
+		410, "pruned", "rejected", false)
+	pruned.prepare = func(a *api) {
+		a.do(jsonPut(liveChannel, `{}`))
+		resetHistory(a)
+	}
+	return slices.Concat(cases, []statusCase{tooMany, noRelease, pruned},
 		errorCases(400, "invalid_release", jsonPost(fields+"?release=-", oneQuery)),
 		errorCases(404, "no_release", jsonPost(fields+"?release=v9", oneQuery)),
 		errorCases(400, "invalid_channel", jsonPost(preview, `{"channel":"-"}`)),

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/node/forward"
@@ -84,6 +85,7 @@ func withQuery(target, query string) string {
 // faultsEverywhere are the failures that any operation may meet, or any that
 // reads or writes the store.
 func faultsEverywhere() (list []statusCase) {
+	readsByPost := []string{"/v1/batch", "/v1/fields/pay", "/v1/preview/pay", "/v1/edit/pay"}
 	add := func(d statusCase, name string, q request) {
 		d.name, d.request, d.outcome = q.method+" "+q.target+" "+name, q, "rejected"
 		list = append(list, d)
@@ -116,7 +118,7 @@ func faultsEverywhere() (list []statusCase) {
 			for _, d := range linearFaults() {
 				add(d, d.name, q)
 			}
-		case q.method != http.MethodGet && q.target != "/v1/batch":
+		case q.method != http.MethodGet && !slices.Contains(readsByPost, q.target):
 			faults := writeFaults()
 			if strings.HasPrefix(q.target, "/v1/access") {
 				faults = accessWriteFaults()

@@ -149,7 +149,7 @@ func (r resolvedTree) filesOf(version string) (paths []string) {
 }
 
 // writeVersion writes the files durably into a new hidden directory, and returns its name. An unchanged file becomes a
-// hard link to that of the current version, so it is neither written nor synced again.
+// hard link to the current version's file, so it is neither written nor synced again.
 func (r resolvedTree) writeVersion(files []client.TreeFile, mode fs.FileMode) (string, error) {
 	version, err := r.fillNewDirectory(files, func(name string, f client.TreeFile) error {
 		// Some volumes have no hard links.

@@ -37,18 +37,18 @@ type nameCheck struct {
 	storeHasChannel func(namespace, name string) bool
 }
 
-// declaredNames has what the input declares in one store namespace.
+// declaredNames has the channels, folders and keys that the input declares in one store namespace.
 type declaredNames struct {
 	// channels has the folders of each ConfigChannel, by its name. channelNames has the order of the input.
 	channels     map[string][]string
 	channelNames []string
 	// layers is like channels, but has no folder for a ConfigChannel with a prefix.
 	layers map[string][]string
-	// files is the set of keys that the ConfigSets declare or import, without those of their Secrets.
+	// files is the set of keys that the ConfigSets declare or import, without the keys of their Secrets.
 	files map[string]bool
-	// rolledOut has the folders of all ConfigChannels, and read those of the ConfigExports too.
+	// rolledOut has the folders of all ConfigChannels, and read also has the folders of the ConfigExports.
 	rolledOut, read []string
-	// keysByPrefix has the keys of the ConfigSets, with those of their Secrets.
+	// keysByPrefix has the keys of the ConfigSets, including the keys of their Secrets.
 	keysByPrefix map[string]layered.SortedKeys
 }
 

@@ -116,7 +116,7 @@ func replaceDocument(env *command.Env, w command.Conn, d *access.Document, opts 
 // file.
 func (c *change) checkHarm() error {
 	var harms []string
-	// Documents have no history, so a token that the store lacks may be one that was deleted after a leak.
+	// Documents have no history, so a token that the store lacks may have been deleted after a leak.
 	for _, added := range without(validTokens(&c.after, c.now), c.before.Tokens, isSameToken) {
 		harms = append(harms, fmt.Sprintf(
 			"adds token:%s with ID %s, which may have been deleted (omit the field tokens to keep the current ones)",

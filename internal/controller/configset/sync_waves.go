@@ -10,8 +10,8 @@ import (
 // Argo CD applies a sync wave only once the resources of the earlier waves are healthy. The next version of a later
 // resource may be what the keys need, so that resource must not keep the ConfigSet from being healthy.
 
-// combineWaves returns the verdict of the channels, and of the exports without one. If only resources of later waves
-// keep it from a success, its reason is Baking. Deploy tools then go on, and conclave wait reads laterReason.
+// combineWaves returns the verdict of the channels, and of the exports without a channel. If only resources of later
+// waves prevent a success, the reason is Baking. Deploy tools then go on, and conclave wait reads laterReason.
 func (o *observed) combineWaves(all []delivery, others []v1.ConfigExport, ready configsync.ConditionReason) verdict {
 	whole := o.combineChannels(all, ready)
 	whole.addOtherExports(others)

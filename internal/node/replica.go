@@ -56,7 +56,6 @@ func (n *node) runReplica(ctx context.Context) error {
 	for i := range state.Memberships {
 		n.observeMembership(&state.Memberships[i].Membership)
 	}
-	n.purger.PurgeForkBackups = n.purgeForkBackups
 	n.replicator.Replica.Store(running)
 	g.Go(func() error { return running.Run(ctx) })
 	g.Go(func() error { storage.WatchDirectory(ctx); return nil })

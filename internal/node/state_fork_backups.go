@@ -43,27 +43,6 @@ func (n *node) forkBackupPaths() []string {
 	return paths
 }
 
-// purgeForkBackups deletes the fork backups that predate the purge at purgeRevision. A purge erases history,
-// such as a leaked secret, and those backups may still hold it.
-//
-// A backup's revisions come from a diverged history, so the comparison may miss a backup. The purge's status
-// therefore asks the user to delete every fork backup that remains.
-func (n *node) purgeForkBackups(purgeRevision uint64) {
-	for _, file := range n.log.ForkBackups() {
-		var revision, savedPurgeRevision uint64
-		var hash []byte
-		_, err := fmt.Sscanf(file.Tag, forkTagFormat, &revision, &savedPurgeRevision, &hash)
-		if err != nil || savedPurgeRevision >= purgeRevision {
-			continue
-		}
-		if err := n.log.RemoveForkBackup(file); err != nil {
-			n.options.Logger.Error("a fork backup can't be deleted after a purge; delete it", "file", file.Path, "error", err)
-			continue
-		}
-		n.options.Logger.Warn("a fork backup was deleted after a purge", "file", file.Path)
-	}
-}
-
 // ExportForkBackup writes a fork backup to w as an ordinary, unencrypted backup. keyFile is empty for a
 // node without encryption.
 func ExportForkBackup(w io.Writer, path, keyFile string) error {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/backup"
 	"github.com/conclave-dev/conclave/internal/diskkey"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -116,21 +118,31 @@ func TestForkedNodeSavesStateAndRejoins(t *testing.T) {
 	writeKeys(t, keyFile+".new", newKey)
 	wantForkBackupValue(t, path, keyFile+".new", lost)
 
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+c.at(0, 0)+"/v1/purge/test", nil)
+	// A purge of another namespace keeps the only copy of the lost write, and is incomplete until the file is gone.
+	asAdmin, err := client.New(client.Options{Endpoints: []string{"http://" + c.at(0, 0)}, Token: adminToken})
 	if err != nil {
 		t.Fatal(err)
 	}
-	request.Close = true
-	request.Header.Set("Authorization", "Bearer "+adminToken)
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
+	defer asAdmin.Close()
+	if _, err := asAdmin.Purge(t.Context(), "other"); err != nil {
 		t.Fatal(err)
 	}
-	response.Body.Close()
-	if response.StatusCode >= 300 {
-		t.Fatalf("purge = %s, want success", response.Status)
+	awaitPurge := func(what string, isReached func(*client.PurgeStatus) bool) {
+		t.Helper()
+		c.awaitStatus(2, what, func(*admin.Status) bool {
+			purge, err := asAdmin.PurgeStatus(t.Context(), "other")
+			return err == nil && isReached(purge)
+		})
 	}
-	c.awaitStatus(2, "has purged its fork backup", func(s *admin.Status) bool { return len(s.ForkBackups) == 0 })
+	awaitPurge("names its fork backup to the purge", func(purge *client.PurgeStatus) bool {
+		namesFile := func(d client.PurgedDisk) bool { return strings.Contains(d.Detail, filepath.Base(path)) }
+		return !purge.Complete && slices.ContainsFunc(purge.Members, namesFile)
+	})
+	wantForkBackupValue(t, path, keyFile, lost)
+	if err := DeleteForkBackup(path); err != nil {
+		t.Fatal(err)
+	}
+	awaitPurge("completes the purge", func(purge *client.PurgeStatus) bool { return purge.Complete })
 }
 
 func TestDeleteForkBackupChecksName(t *testing.T) {

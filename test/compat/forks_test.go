@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,7 +30,7 @@ func TestReleasedForkBackupsRestoreWhole(t *testing.T) {
 }
 
 // expectForkBackup exports and restores the fork backup in dir. It then checks that a node lists the file, and
-// that a purge deletes it.
+// that a purge keeps it and names it.
 func expectForkBackup(t *testing.T, dir string) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.fork"))
 	if err != nil || len(files) != 1 {
@@ -53,11 +54,26 @@ func expectForkBackup(t *testing.T, dir string) {
 	if got := n.awaitForkBackups(1); got[0] != onVolume {
 		t.Errorf("the status names the fork backup %s, want %s", got[0], onVolume)
 	}
-	// A node looks for purges every 250 ms. It takes one that its first look finds for older than the fork backup.
-	time.Sleep(time.Second)
 	n.expect(201, request{"PUT", "/v1/kv/pay/db", nil, `"leaked"`})
 	n.expect(200, request{"POST", "/v1/purge/pay", asAdmin, ""})
-	n.awaitForkBackups(0)
+	n.awaitPurgeStatus("pay", filepath.Base(onVolume))
+	n.awaitForkBackups(1)
+	check(t, exec.CommandContext(t.Context(), program(t, "node"), "fork-backup", onVolume, "--delete").Run())
+	n.awaitPurgeStatus("pay", "complete:true")
+}
+
+// awaitPurgeStatus waits until the status of a namespace's purge, as fmt prints it, contains a text.
+func (n *node) awaitPurgeStatus(namespace, text string) {
+	n.t.Helper()
+	for deadline := time.Now().Add(timeout); ; time.Sleep(20 * time.Millisecond) {
+		status := fmt.Sprint(n.expect(200, request{"GET", "/v1/purge/" + namespace, asAdmin, ""}).Document)
+		if strings.Contains(status, text) {
+			return
+		}
+		if time.Now().After(deadline) {
+			n.t.Fatalf("the purge's status is %s after %v, want %q in it", status, timeout, text)
+		}
+	}
 }
 
 // forkReads show the writes from before and after the fork.

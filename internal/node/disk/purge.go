@@ -14,15 +14,14 @@ import (
 )
 
 // A purge removes a namespace's history, for example after a secret was written by mistake. The log and the
-// snapshots still hold those values, so each member then rewrites its files. Fork backups may hold them too:
-// those are copies of the state that a member saves when its committed log contradicts the leader's.
+// snapshots still hold those values, so each member then rewrites its files.
 //
 // No file records that a member must rewrite its disk after a purge. A rewrite is due if its first log segment
 // began before the purge ended, so downtime and crashes need no special case.
 //
-// A purge keeps set-aside directories and idempotency records. A directory may be the last copy of a corrupt log,
-// so the status names it instead. An idempotency record holds only a hash, and must still prevent a retry from
-// applying twice.
+// A purge keeps set-aside directories, fork backups and idempotency records. A directory or a fork backup may hold
+// the last copy of another namespace's writes, so the status names it instead. An idempotency record holds only a
+// hash, and must still prevent a retry from applying twice.
 
 const (
 	// purgeInterval is how often a member checks for a new purge.
@@ -47,13 +46,8 @@ type Purger struct {
 	State  *config.State
 	Log    purgedLog
 	Logger *slog.Logger
-	// PurgeForkBackups, unless nil, deletes the fork backups from before a purge.
-	PurgeForkBackups func(purgeRevision uint64)
 	// erased is the last purge whose values were verified to be gone from the files.
 	erased atomic.Pointer[purgeID]
-	// purgeAtLoad is the last purge that the state already contained when RunRewrites first saw it, after the
-	// node's start or after a snapshot was loaded. Any later purge was applied from this member's log.
-	purgeAtLoad atomic.Pointer[purgeID]
 	// failure is the last error of the running rewrite, or nil.
 	failure atomic.Pointer[error]
 }
@@ -76,7 +70,6 @@ func (p *Purger) RunRewrites(ctx context.Context, rewrite func(needed func() boo
 	delay := purgeInterval
 	for bounded.SleepAligned(ctx, purgeInterval) {
 		purge, _ := p.lastPurge()
-		p.recordPurgeAtLoad(purge)
 		if needsRewrite := p.checkLastPurge(); !needsRewrite {
 			delay = purgeInterval
 			continue
@@ -128,31 +121,13 @@ func (p *Purger) checkLastPurge() (needsRewrite bool) {
 }
 
 // finishIfErased reports whether a purge's values are gone from the log and the snapshots. If so, it sets
-// p.erased, and deletes older fork backups if this member applied the purge itself.
+// p.erased.
 func (p *Purger) finishIfErased(purge purgeID) bool {
 	if purge.Index == 0 || p.Log.Forgot(raft.Index(purge.Index)) != nil {
 		return false
 	}
-	if p.PurgeForkBackups != nil && p.appliedLocally(purge) {
-		p.PurgeForkBackups(purge.Revision)
-	}
 	p.erased.Store(&purge)
 	return true
-}
-
-// recordPurgeAtLoad sets p.purgeAtLoad, once for each generation of the state.
-func (p *Purger) recordPurgeAtLoad(purge purgeID) {
-	if atLoad := p.purgeAtLoad.Load(); atLoad == nil || atLoad.generation != purge.generation {
-		p.purgeAtLoad.Store(&purge)
-	}
-}
-
-// appliedLocally reports whether this member applied the purge from its log, instead of receiving it in a
-// snapshot. Only such a purge deletes fork backups. A purge in a snapshot may have happened before the backup
-// was saved, so the user would have had no chance to export the backup first.
-func (p *Purger) appliedLocally(purge purgeID) bool {
-	atLoad := p.purgeAtLoad.Load()
-	return atLoad != nil && atLoad.generation == purge.generation && atLoad.Revision < purge.Revision
 }
 
 // Report returns this member's progress, which cluster.PurgeSurvey interprets. The results are:

@@ -56,30 +56,3 @@ func TestPurgerUnderConstantPurges(t *testing.T) {
 		}
 	})
 }
-
-// rewrittenLog is a log whose files hold no purged value.
-type rewrittenLog struct{ purgedLog }
-
-func (rewrittenLog) Forgot(raft.Index) error { return nil }
-
-func TestPurgeKeepsLaterForkBackup(t *testing.T) {
-	var deleted bool
-	p := &Purger{Log: rewrittenLog{}, PurgeForkBackups: func(uint64) { deleted = true }}
-	for _, step := range []struct {
-		name       string
-		generation uint64
-		revision   uint64
-		want       bool
-	}{
-		{"found at the start", 1, 3, false},
-		{"in the repair's snapshot", 2, 5, false},
-		{"after the repair", 2, 9, true},
-	} {
-		mark := purgeID{config.Purged{Revision: step.revision, Index: step.revision}, step.generation}
-		p.recordPurgeAtLoad(mark)
-		p.finishIfErased(mark)
-		if deleted != step.want {
-			t.Fatalf("a purge %s: deleted = %t, want %t", step.name, deleted, step.want)
-		}
-	}
-}

@@ -91,16 +91,6 @@ func (l *Log) writeForkBackup(path string, write func(io.Writer) error) error {
 	return moveFile(unfinished, path)
 }
 
-// RemoveForkBackup removes a fork backup durably. A file that is already gone is not an error.
-func (l *Log) RemoveForkBackup(backup ForkBackup) error {
-	l.forkMu.Lock()
-	defer l.forkMu.Unlock()
-	if err := os.Remove(backup.Path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return syncDirectory(l.dir)
-}
-
 // ResealForkBackups encrypts every fork backup with the current encryption key, the first of Options.Keys or
 // SetKeys, unless it already is.
 func (l *Log) ResealForkBackups() error {

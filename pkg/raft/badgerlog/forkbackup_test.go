@@ -34,22 +34,6 @@ func TestForkBackupsAreLimited(t *testing.T) {
 	}
 }
 
-func TestRemoveForkBackupKeepsOthers(t *testing.T) {
-	l := openKeyed(t, formatted(t))
-	for _, tag := range []string{"r-1", "r-2", "r-3"} {
-		_, err := l.SaveForkBackup(tag, writing(tag))
-		noError(t, err)
-	}
-	before := l.ForkBackups()
-	want := []badgerlog.ForkBackup{before[0], before[2]}
-	for range 2 { // The second call finds the file already gone.
-		noError(t, l.RemoveForkBackup(before[1]))
-		if got := l.ForkBackups(); !slices.Equal(got, want) {
-			t.Fatalf("ForkBackups() = %v, want %v", got, want)
-		}
-	}
-}
-
 func TestForkBackupFollowsKeys(t *testing.T) {
 	dir := formatted(t)
 	l := openKeyed(t, dir, oldKey)

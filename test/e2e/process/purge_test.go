@@ -117,7 +117,7 @@ func TestAPurgedValueIsInNoFileAndNoLaterBackup(t *testing.T) {
 	mustSucceed(t, os.Mkdir(aside, 0o700))
 	down.start()
 	down.awaitReady()
-	cli.expect(1, "c keeps earlier logs: delete log.damaged-1", "purge", "pay", "--admin", "--status")
+	cli.expect(1, "c keeps earlier logs or fork backups: delete log.damaged-1", "purge", "pay", "--admin", "--status")
 	mustSucceed(t, os.Remove(aside))
 	cli.expect(0, "rewritten", "purge", "pay", "--admin", "--status")
 	expectReads(false)

@@ -37,7 +37,7 @@ func exitStatus(err error) int {
 
 	// The first match wins.
 	switch {
-	case errors.Is(err, command.ErrUsage), errors.Is(err, client.CodeHarmful):
+	case errors.Is(err, command.ErrUsage):
 		return exitUsage
 	case errors.Is(err, repository.ErrNotFound), errors.Is(err, kubectl.ErrNotFound):
 		return exitNotFound
@@ -55,6 +55,8 @@ func exitStatus(err error) int {
 		return exitChanged
 	case fromClientPort && failure.Outcome == client.Unknown:
 		return exitUnknown
+	case errors.Is(err, client.CodeHarmful):
+		return exitUsage
 	case command.Denied(err), errors.Is(err, kubectl.ErrForbidden), errors.Is(err, login.ErrEnded):
 		return exitDenied
 	}

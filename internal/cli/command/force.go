@@ -21,12 +21,19 @@ func ObsoleteFlag(cmd *cobra.Command, name string) {
 	_ = cmd.Flags().MarkHidden(name) // The flag exists.
 }
 
-// harmAdvice lists the harms of a refusal, and says how to override it.
-func harmAdvice(called *cobra.Command, harms []client.Harm) string {
+// harmLines lists the harms of a refusal.
+func harmLines(harms []client.Harm) string {
 	var text strings.Builder
 	for _, harm := range harms {
 		text.WriteString("  " + escapeLine(harm.Message) + "\n")
 	}
+	return text.String()
+}
+
+// harmAdvice lists the harms of a refusal, and says how to override it.
+func harmAdvice(called *cobra.Command, harms []client.Harm) string {
+	var text strings.Builder
+	text.WriteString(harmLines(harms))
 	breaks := func(rule string) bool {
 		return slices.ContainsFunc(harms, func(harm client.Harm) bool { return harm.Rule == rule })
 	}

@@ -110,7 +110,10 @@ var controlPlane = Rules{
 		May:   []string{"std", "./internal/admin"},
 		Never: []Ban{{kubernetes, "the benchmark of broken members runs it without Kubernetes"}},
 	},
-	"internal/controller/configsync": configControllerRule,
+	"internal/controller/configsync": {
+		May:   append([]string{"./internal/syncwave"}, configControllerRule.May...),
+		Never: configControllerRule.Never,
+	},
 	"internal/controller/configset": {
 		May: slices.Concat(configControllerRule.May,
 			[]string{"./internal/controller/retry", "./internal/trialrule", "./internal/format/filepatch"}),

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/syncwave"
 )
 
 func TestChannelIsAwaitedByItsWriters(t *testing.T) {
@@ -36,7 +36,7 @@ func TestChannelIsAwaitedByItsWriters(t *testing.T) {
 func TestChannelOfLaterWaveReportsItsOwnFailures(t *testing.T) {
 	channel := new(v1.ConfigChannel)
 	channel.Name = "live"
-	channel.Annotations = map[string]string{configsync.SyncWaveAnnotation: "1"}
+	channel.Annotations = map[string]string{syncwave.Annotation: "1"}
 	for waitFor, want := range map[string]bool{"": false, "live": true} {
 		if got := isAwaited(channel, []v1.ConfigSet{{Spec: v1.ConfigSetSpec{WaitFor: waitFor}}}); got != want {
 			t.Errorf("isAwaited with waitFor %q: got %t, want %t", waitFor, got, want)

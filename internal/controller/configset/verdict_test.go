@@ -13,6 +13,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/syncwave"
 )
 
 // channelIn returns the delivery of a channel. state is that of its rollout, followed by any of the words changed,
@@ -34,7 +35,7 @@ func channelIn(name, state string) delivery {
 		case "misspelled":
 			d.channel.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: v1.ReasonNoKeys}}
 		case "later":
-			d.channel.Annotations = map[string]string{configsync.SyncWaveAnnotation: "1"}
+			d.channel.Annotations = map[string]string{syncwave.Annotation: "1"}
 		}
 	}
 	return d
@@ -181,10 +182,10 @@ func TestExportInLaterWave(t *testing.T) {
 		{"0", "shop", v1.DeliveryUpdating, "True Delivering", "False Delivering"},
 	} {
 		set := &v1.ConfigSet{}
-		set.Annotations = map[string]string{configsync.SyncWaveAnnotation: c.setWave}
+		set.Annotations = map[string]string{syncwave.Annotation: c.setWave}
 		export := deliveredExport()
 		export.Namespace = c.namespace
-		export.Annotations = map[string]string{configsync.SyncWaveAnnotation: "1"}
+		export.Annotations = map[string]string{syncwave.Annotation: "1"}
 		export.Status.Delivery.State = c.state
 		synced := configsync.ConditionReason{Reason: v1.ReasonSynced}
 		v := newObserved(set).combineWaves([]delivery{stableDelivery(export)}, nil, synced)

@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -39,8 +40,9 @@ func TestAccessRulesApplyToSidecarAndGateway(t *testing.T) {
 			a.expect(line, "", "403 Permission denied: ", token)
 		}
 		result := a.block("pay/app.json?raw", a.kv("GET pay/app.json", "", token).index, token)
-		s.put("pay/app.json", a.address)
-		result().expect(t, "200 "+a.address)
+		value := strconv.Quote(a.address)
+		s.put("pay/app.json", value)
+		result().expect(t, "200 "+value)
 	}
 
 	owner := "X-Consul-Token: " + s.cli("access", "token", "create", "owner")

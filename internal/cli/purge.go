@@ -209,7 +209,8 @@ func unfinishedPurge(status *client.PurgeStatus) error {
 		case d.State == client.DiskOutdated:
 			reasons = append(reasons, d.Name+" may hold a release, schema, channel record, access rules or history that was removed after the purge")
 		case d.State == client.DiskLeftovers:
-			reasons = append(reasons, d.Name+" keeps earlier logs or fork backups: "+d.Detail)
+			reasons = append(reasons, d.Name+" keeps earlier logs or fork backups: "+d.Detail+
+				", but first save any writes that only they hold (see node fork-backup --help)")
 		case d.Detail != "":
 			reasons = append(reasons, d.Name+" retries its rewrite: "+d.Detail)
 		default:

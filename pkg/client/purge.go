@@ -29,7 +29,7 @@ type PurgeStatus struct {
 type PurgedDisk struct {
 	Name  string    `json:"name"`
 	State DiskState `json:"state"`
-	// Detail is the rewrite's last error, or the directories to delete.
+	// Detail is the rewrite's last error, or the directories and fork backups to delete.
 	Detail string `json:"detail,omitempty"`
 }
 
@@ -42,8 +42,8 @@ const (
 	DiskRewritten DiskState = "rewritten"
 	// DiskRewriting means that the member has not finished yet.
 	DiskRewriting DiskState = "rewriting"
-	// DiskLeftovers means that purged values may remain only in directories that the member has set aside. An
-	// admin must delete them; PurgedDisk.Detail lists them.
+	// DiskLeftovers means that purged values may remain only in fork backups, or in directories that the member
+	// has set aside. An admin must delete them; PurgedDisk.Detail lists them.
 	DiskLeftovers DiskState = "leftovers"
 	// DiskOutdated means that the member has finished, but its files may hold a release, schema,
 	// channel record, access rules or history that the namespace has lost since. Purge again.

@@ -56,7 +56,7 @@ func TestAccessIsAdoptedAfterAnUpgradeWithoutARefusal(t *testing.T) {
 	}
 
 	ciToken := strings.TrimSpace(cli("", "access", "token", "create", "ci", "--for", "1h"))
-	apps.add(ciToken, "PUT /v1/kv/pay/db/url", "PUT /v1/kv/pay/app.json")
+	apps.add(ciToken, "PUT /v1/kv/pay/db/url", "PUT /v1/kv/pay/app.conf")
 	// Never suggested.
 	cli(`{"rules": [{"who": ["anonymous"], "may": ["read"], "keys": ["public/"]}]}`, "access", "set", "pay", "-")
 	cli("", "access", "mode", "pay", "report")

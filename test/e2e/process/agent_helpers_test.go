@@ -18,6 +18,15 @@ import (
 // An agentProcess is "conclave agent" for the prefix app/. Its status port is ops.
 type agentProcess struct{ *node }
 
+// endpointFlag returns one flag for all the nodes. Of several such flags, only the last would count.
+func endpointFlag(nodes []*node) string {
+	var endpoints []string
+	for _, n := range nodes {
+		endpoints = append(endpoints, "http://"+n.http)
+	}
+	return "--endpoint=" + strings.Join(endpoints, ",")
+}
+
 // newAgent prepares an agent. DIR in --flag=DIR, and $DIR for its children, is a new directory.
 func (c *cluster) newAgent(args ...string) agentProcess {
 	c.t.Helper()
@@ -30,9 +39,7 @@ func (c *cluster) newAgent(args ...string) agentProcess {
 		log: filepath.Join(c.t.TempDir(), "log"), http: harness.AddressOn(c.t, host), ops: status,
 		args: []string{"agent", namespace, "--prefix=app/", "--status", status, "--timeout=1m", "--wait=1m"},
 	}}
-	for _, n := range c.nodes {
-		a.args = append(a.args, "--endpoint=http://"+n.http)
-	}
+	a.args = append(a.args, endpointFlag(c.nodes))
 	for _, arg := range args {
 		a.args = append(a.args, strings.ReplaceAll(arg, "=DIR", "="+dir))
 	}

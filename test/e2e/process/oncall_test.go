@@ -86,8 +86,7 @@ func TestWebhookGetsRolloutEventsDespiteKills(t *testing.T) {
 	defer follower.discard()
 	follower.write("url", receiver.URL)
 	follower.write("token", adminToken)
-	endpoints := slices.DeleteFunc(follower.args, func(arg string) bool { return !strings.HasPrefix(arg, "--endpoint=") })
-	connection := append(endpoints, "--admin-token-file", follower.path("token"), "--timeout=1m")
+	connection := []string{endpointFlag(c.nodes), "--admin-token-file", follower.path("token"), "--timeout=1m"}
 	follower.args = append([]string{"log", "--follow", "--webhook-file", follower.path("url"),
 		"--state", follower.path("state")}, connection...)
 	follower.start()

@@ -58,8 +58,8 @@ func startFleet(t *testing.T, size int) *fleet {
 		a.name = name
 		a.setWait("3s")
 		// Spread the agents over the members.
-		at := slices.Index(a.args, "--endpoint="+endpoints[0])
-		a.args[at], a.args[at+i%3] = a.args[at+i%3], a.args[at]
+		at := slices.Index(a.args, endpointFlag(f.nodes))
+		a.args[at] = endpointFlag(slices.Concat(f.nodes[i%3:], f.nodes[:i%3]))
 		a.start()
 		f.agents, f.want = append(f.agents, a), append(f.want, f.stable+"\n")
 	}
@@ -106,10 +106,7 @@ func (f *fleet) startRollout(value string, bake time.Duration) *node {
 	program, err := cliBinary()
 	mustSucceed(f.t, err)
 	command := &node{t: f.t, name: "rollout start", program: program, log: filepath.Join(f.t.TempDir(), "log")}
-	command.args = []string{"rollout", "start", namespace, "live"}
-	for _, n := range f.nodes {
-		command.args = append(command.args, "--endpoint=http://"+n.http)
-	}
+	command.args = []string{"rollout", "start", namespace, "live", endpointFlag(f.nodes)}
 	command.start()
 	f.t.Cleanup(func() {
 		if command.discard(); f.t.Failed() {

@@ -100,7 +100,11 @@ func (m markerCLI) expectMasking(first, second string) {
 	} {
 		m.run(line, "", secretValue)
 	}
-	m.run("export NS --prefix app/secrets/open/ --format configmap --name a", "", "the values of sensitive keys (1)")
+	const manifest = "export NS --prefix app/secrets/open/ --format configmap --name a"
+	if out := m.run(manifest, "", "is sensitive, and a manifest would show its value"); hasMarker(out) {
+		m.t.Errorf("conclave %s shows the marker:\n%s", manifest, out)
+	}
+	m.run(manifest+" --reveal", "", secretValue)
 }
 
 // expectQuietErrors runs the commands that meet the marker and have no reason to show it.
@@ -183,7 +187,10 @@ func TestASensitiveValueAppearsOnlyWhereItIsAskedFor(t *testing.T) {
 	m.expectQuietErrors()
 	pages := m.expectConsul()
 	m.expectMaskedApproval()
-	m.run("put NS app/secrets/broken - --type application/json", `{"`+secretValue+`": `+secretValue, "")
+	const putBroken = "put NS app/secrets/broken - --type application/json"
+	broken := `{"` + secretValue + `": ` + secretValue
+	pages += m.run(putBroken, broken, "harmful_change")
+	pages += m.run(putBroken+" --force", broken, "")
 	agent.awaitStatus("app/secrets/broken")
 	for _, page := range []string{c.nodes[0].ops + "/metrics", agent.ops + "/metrics", agent.ops + "/status"} {
 		status, body, err := get("http://" + page)

@@ -124,6 +124,9 @@ func TestForkedNodeSavesStateAndRejoins(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer asAdmin.Close()
+	if _, err := asAdmin.Put(t.Context(), "other", "password", []byte("leaked"), client.PutOptions{}); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := asAdmin.Purge(t.Context(), "other"); err != nil {
 		t.Fatal(err)
 	}

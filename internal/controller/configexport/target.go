@@ -137,7 +137,10 @@ func (o *observed) desiredObject(f files, digest string) client.Object {
 	if o.hasCopyPerTemplate() {
 		o.annotateTemplateCopy(object, f, digest)
 	}
-	f.fill(object, false /* immutable */)
+	// A fallback has the time of its read, so filling it again would change the data for the sake of metadata.
+	if o.object == nil || o.objectDiffers(f) {
+		f.fill(object, false /* immutable */)
+	}
 	return object
 }
 

@@ -148,9 +148,9 @@ func TestConfigFromNeedsPermissionInAddedNamespaces(t *testing.T) {
 
 func TestUpgradeRenewsCopiesOfSharedCA(t *testing.T) {
 	tier.Long(t)
-	i := installChart(t, filepath.Join(release.Last().Source(t), "charts", "conclave"), "home", "pay", "shop")
+	i := installChart(t, filepath.Join(release.UpgradeBase().Source(t), "charts", "conclave"), "home", "pay", "shop")
 	const watch = "--watch-namespaces=home,pay,shop"
-	stop := i.startOperator(release.Last().Program(t, "operator"), watch)
+	stop := i.startOperator(release.UpgradeBase().Program(t, "operator"), watch)
 	i.create(sharedCluster("pay", "shop"))
 	old := i.awaitCACopies("", "pay", "shop")
 	stop()

@@ -32,7 +32,8 @@
 //
 //	go test ./test/compat -short -record 0.12.0
 //
-// Also set release and release_commit in test/e2e/kube.sh.
+// When the work on the next version begins, let the tests of upgrades start from the new release: set upgradeBase in
+// package release, and release and release_commit in test/e2e/kube.sh.
 //
 // Clusters of mixed versions are tested in test/e2e/process/upgrade_test.go.
 package compat

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,7 +21,7 @@ type Release struct {
 	Level uint64
 }
 
-// All lists the releases, oldest first. Tests run only the last one's programs.
+// All lists the releases, oldest first.
 var All = []Release{
 	{"0.1.0", "47f964031892024c4b683234e8b36ef60846601f", 1},
 	{"0.2.0", "cb7a05bbc0bc41c40de417f6b8c7036bd7e7cf02", 4},
@@ -39,6 +40,15 @@ var All = []Release{
 // Last returns the newest release.
 func Last() Release {
 	return All[len(All)-1]
+}
+
+// upgradeBase is the version before that of the work tree. test/e2e/kube.sh names it too.
+const upgradeBase = "0.12.0"
+
+// UpgradeBase returns the release that the tests of upgrades and mixed versions start from. Until the work on the
+// next version begins, it is the one before Last, because an upgrade from Last would change no program.
+func UpgradeBase() Release {
+	return All[slices.IndexFunc(All, func(r Release) bool { return r.Version == upgradeBase })]
 }
 
 // Source extracts the released source into a temporary directory and returns it.

@@ -158,7 +158,7 @@ func (s *suite) installRelease(t *testing.T) *installation {
 
 // prepareRelease finds the last release's chart, and empties the Kubernetes when the test ends.
 func (s *suite) prepareRelease(t *testing.T) *installation {
-	from := releases.Last()
+	from := releases.UpgradeBase()
 	u := &installation{
 		fixture: &fixture{suite: s, t: t, namespace: testNamespace, keys: []string{newKey()}},
 		from:    from,

@@ -21,7 +21,7 @@ func TestAccessIsAdoptedAfterAnUpgradeWithoutARefusal(t *testing.T) {
 	tier.Long(t)
 	released, issuer, flags := releasedNode(t), identitytest.New(t), tokenFile(t)
 	c := newCluster(t, 3, flags...)
-	oldCLI, cli := c.commandLine(compat.Last().Program(t, "conclave")),
+	oldCLI, cli := c.commandLine(compat.UpgradeBase().Program(t, "conclave")),
 		c.commandLine(buildCLI(t), "--client-token-file", flags[1])
 	current := nodeBinary(t)
 	for _, n := range c.nodes {

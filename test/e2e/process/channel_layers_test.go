@@ -24,7 +24,7 @@ func TestLayersInRaisedStoreWithReleasedClient(t *testing.T) {
 	c := newCluster(t, 1, tokenFile(t)...)
 	n := c.nodes[0]
 	c.startReleasedAt(t, feature.LayersLevel-1)
-	released := c.commandLine(compat.Last().Program(t, "conclave"))
+	released := c.commandLine(compat.UpgradeBase().Program(t, "conclave"))
 	current := c.commandLine(buildCLI(t))
 	for _, layer := range []string{"base", "staging", "prod"} {
 		released("", "put", namespace, layer+"/host", "--value", "db."+layer)

@@ -31,7 +31,7 @@ func TestOpenClusterWithoutTLSUpgradesAndGoesBack(t *testing.T) {
 		return
 	}
 	c := newExposedCluster(t, newNetwork(t, 3), tokenFile(t)...)
-	c.startReleasedAt(t, compat.Last().Level)
+	c.startReleasedAt(t, compat.UpgradeBase().Level)
 	c.upgradeAndDowngrade(t)
 	c.expectOpen()
 }
@@ -50,7 +50,7 @@ func TestOpenClusterWithoutTLSGrowsAndReplacesDisks(t *testing.T) {
 	for _, n := range c.nodes {
 		n.setFlag("--initial-peers", strings.Join(peers, ","))
 	}
-	c.startReleasedAt(t, compat.Last().Level)
+	c.startReleasedAt(t, compat.UpgradeBase().Level)
 	for _, n := range c.nodes {
 		n.restartAs(nodeBinary(t))
 	}
@@ -70,7 +70,7 @@ func TestRestoreOfOpenStoreStaysOpen(t *testing.T) {
 	}
 	network := newNetwork(t, 1)
 	saved, folder := newExposedCluster(t, network, tokenFile(t)...), t.TempDir()+"/"
-	saved.startReleasedAt(t, compat.Last().Level)
+	saved.startReleasedAt(t, compat.UpgradeBase().Level)
 	backupCLI{t: t, cluster: saved}.expect(0, "saved", "backup", "save", folder)
 	saved.nodes[0].stop()
 

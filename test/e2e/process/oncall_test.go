@@ -138,7 +138,7 @@ func TestLogWorksBetweenThisVersionAndRelease(t *testing.T) {
 	program, err := cliBinary()
 	mustSucceed(t, err)
 	c := startCluster(t, 1)
-	conclave, released := c.commandLine(program), c.commandLine(compat.Last().Program(t, "conclave"))
+	conclave, released := c.commandLine(program), c.commandLine(compat.UpgradeBase().Program(t, "conclave"))
 	conclave("", "put", namespace, "app/v", "--value", "good")
 	conclave("", "channel", "set", namespace, "live", "--prefix", "app/")
 	released("", "rollout", "start", namespace, "live")

@@ -14,7 +14,7 @@ func TestReleasedCommandLineAndAgentWorkWithNewMembers(t *testing.T) {
 	tier.CI(t)
 	token := tokenFile(t)
 	c := startCluster(t, 3, token...)
-	program := compat.Last().Program(t, "conclave")
+	program := compat.UpgradeBase().Program(t, "conclave")
 	conclave := c.commandLine(program, token...)
 	conclave("pool: 8\n", "put", namespace, "app/db.yaml", "-", "--type", "application/yaml")
 	conclave("", "channel", "set", namespace, "live", "--prefix", "app/")
@@ -54,6 +54,6 @@ func TestReleasedCommandLineAndAgentWorkWithNewMembers(t *testing.T) {
 func TestReleasedGoExampleWorksWithNewMembers(t *testing.T) {
 	tier.CI(t)
 	reader := filepath.Join(t.TempDir(), "reader")
-	runBuild(t, "go", "build", "-C", compat.Last().Source(t), "-buildvcs=false", "-o", reader, "./examples/go")
+	runBuild(t, "go", "build", "-C", compat.UpgradeBase().Source(t), "-buildvcs=false", "-o", reader, "./examples/go")
 	expectCommandsFollowRollouts(t, []exampleProgram{{"go", []string{reader}}})
 }

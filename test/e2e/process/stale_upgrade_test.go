@@ -18,7 +18,7 @@ import (
 // program first, because that may need the network.
 func insideWithReleased(t *testing.T, name string) (program string, isInside bool) {
 	t.Helper()
-	program = compat.Last().Program(t, name)
+	program = compat.UpgradeBase().Program(t, name)
 	return program, insideOwnNetwork(t)
 }
 

@@ -18,7 +18,7 @@ import (
 
 func TestRollingUpgradeAndDowngradeLoseNothing(t *testing.T) {
 	tier.CI(t)
-	for _, level := range []uint64{feature.ChannelLevel, compat.Last().Level} {
+	for _, level := range []uint64{feature.ChannelLevel, compat.UpgradeBase().Level} {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
 			c := newCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "200")...)
 			c.startReleasedAt(t, level)
@@ -43,7 +43,7 @@ func (c *cluster) upgradeAndDowngrade(t *testing.T) {
 			n.start()
 			n.awaitReady()
 			status, err := n.status()
-			if err != nil || (status.Version == compat.Last().Version) != (program == released) {
+			if err != nil || (status.Version == compat.UpgradeBase().Version) != (program == released) {
 				t.Fatalf("node %s should run %s: status %+v, error %v", n.name, program, status, err)
 			}
 			n.expectLevel(feature.MinLevel)
@@ -150,7 +150,7 @@ func TestMixedVersionsFormAClusterAndExchangeSnapshots(t *testing.T) {
 // releasedNode returns the path of the latest release's node program.
 func releasedNode(t *testing.T) string {
 	t.Helper()
-	return compat.Last().Program(t, "node")
+	return compat.UpgradeBase().Program(t, "node")
 }
 
 // makeLeader transfers the leadership to n.

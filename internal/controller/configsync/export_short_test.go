@@ -102,7 +102,9 @@ func TestChannelRollsOutChangedLayers(t *testing.T) {
 		eventually(t, stable+" Complete", func() string {
 			return s.field(export, "status.delivery.release") + " " + s.field(export, "status.delivery.state")
 		})
-		// The ConfigSet's generation stays, so only this digest tells the new verdict from the last one.
+		// The ConfigSet's generation stays, so only this digest tells the new verdict from the last one. The running
+		// rollout had a digest of its own, which a whole reconcile replaces.
+		s.awaitPass(set)
 		eventually(t, "true", func() string {
 			digest := s.field(set, "status.deliveredDigest")
 			return fmt.Sprint(digest != delivered && digest != "<nil>")

@@ -22,11 +22,18 @@ func manyKeys(stem string, count int, value string) string {
 	return "data: {" + strings.Join(pairs, ", ") + "}"
 }
 
-// awaitIdle waits for a whole reconcile of each resource, or for two listings of its version, and fails if
-// the operator writes meanwhile.
+// awaitIdle is awaitPass, and fails if the operator writes meanwhile.
 func (s *fixture) awaitIdle(resources ...*unstructured.Unstructured) {
 	s.t.Helper()
-	writes, passes, deadline := s.writes.Load(), map[string]int64{}, time.Now().Add(3*time.Minute)
+	writes := s.writes.Load()
+	s.awaitPass(resources...)
+	s.equal("writes at rest", s.writes.Load()-writes, 0)
+}
+
+// awaitPass waits for a whole reconcile of each resource, or for two listings of its version.
+func (s *fixture) awaitPass(resources ...*unstructured.Unstructured) {
+	s.t.Helper()
+	passes, deadline := map[string]int64{}, time.Now().Add(3*time.Minute)
 	looks := func(path string) int64 {
 		return s.reads(path).Load() + s.reads(path[:strings.LastIndex(path, "/")]).Load()
 	}
@@ -42,7 +49,6 @@ func (s *fixture) awaitIdle(resources ...*unstructured.Unstructured) {
 			}
 		}
 	}
-	s.equal("writes at rest", s.writes.Load()-writes, 0)
 }
 
 func TestResourceSizeLimits(t *testing.T) {

@@ -17,7 +17,10 @@ import (
 func TestReplacementSparesVolumeThatRealNodeCallsForeign(t *testing.T) {
 	tier.CI(t)
 	own, other := strings.Repeat("ab", 16), strings.Repeat("cd", 16)
-	programs := map[string]string{"current": harness.Program(t, "node"), "released": release.UpgradeBase().Program(t, "node")}
+	programs := map[string]string{
+		"current":  harness.Program(t, "node"),
+		"released": release.UpgradeBase().Program(t, "node"),
+	}
 	for name, test := range map[string]struct {
 		volume   badgerlog.Identity
 		flags    []string

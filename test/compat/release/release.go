@@ -42,7 +42,7 @@ func Last() Release {
 	return All[len(All)-1]
 }
 
-// upgradeBase is the version before that of the work tree. test/e2e/kube.sh names it too.
+// upgradeBase is the version before the work tree's version. test/e2e/kube.sh names it too.
 const upgradeBase = "0.12.0"
 
 // UpgradeBase returns the release that the tests of upgrades and mixed versions start from. Until the work on the

@@ -57,7 +57,7 @@ func TestCommandsCostLittleMoreThanParsing(t *testing.T) {
 		"diff shop --from-layer prod/ --to-layer staging/": 3.5,
 	} {
 		got := g.bytesOf(line, exitOK) / parsing
-		if t.Logf("%s: %.1f times a syntax check", line, got); got > factor {
+		if t.Logf("%s: %.1f times a syntax check", line, got); got > factor && tier.CountsAllocations() {
 			t.Errorf("%s allocates %.1f times as much as a syntax check, want at most %v", line, got, factor)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/filepatch"
 	"github.com/conclave-dev/conclave/internal/format/layered"
 	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestValueKeepsSpellingsOfYAML(t *testing.T) {
@@ -126,7 +127,7 @@ func TestSmallTextsWithLargeResultsStayWithinLimits(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		allocated := after.TotalAlloc - before.TotalAlloc
 		t.Logf("%s: %d MiB, %v", c.name, allocated>>20, err)
-		if err == nil || allocated > maxAllocated {
+		if err == nil || (allocated > maxAllocated && tier.CountsAllocations()) {
 			t.Errorf("%s: Promote = %v after %d MiB, want a refusal within %d MiB", c.name, err, allocated>>20, maxAllocated>>20)
 		}
 	}

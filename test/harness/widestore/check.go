@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // A Dimension is something that a store has more or less of. Dimensions combine with |.
@@ -79,6 +81,9 @@ func Check(t *testing.T, steps []Step, noise int64, prepare func(*testing.T, *St
 		return costs
 	}
 	small, half, wide := costsIn("small", Nothing, 1), costsIn("half", everything, 5), costsIn("wide", everything, 10)
+	if !tier.CountsAllocations() {
+		return // The race detector has seen each step.
+	}
 	var alone [][]int64
 	for i, name := range dimensionNames {
 		alone = append(alone, costsIn(name, 1<<i, 10))

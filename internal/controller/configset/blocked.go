@@ -24,8 +24,7 @@ func (o *observed) readBlocker(
 	if err != nil {
 		return none, err
 	}
-	prefixes := configsync.RolledOutPrefixes(first, o.set)
-	if !o.isSeenBy(first, prefixes) {
+	if !o.isSeenBy(first) {
 		return none, nil
 	}
 	switch {
@@ -41,7 +40,7 @@ func (o *observed) readBlocker(
 		return none, nil
 	}
 	// A fix that only deletes a key raises no revision, so compare the content too.
-	isWithdrawn, err := o.isInRelease(ctx, s, first.Status.Rollout.Release, prefixes)
+	isWithdrawn, err := o.isInRelease(ctx, s, first, first.Status.Rollout.Release)
 	if !isWithdrawn {
 		return none, err
 	}
@@ -88,10 +87,10 @@ func (o *observed) firstInLine(
 	return channel, nil
 }
 
-// isSeenBy reports whether a channel's status describes its current spec, and the ConfigSet's keys under prefixes.
-func (o *observed) isSeenBy(channel *v1.ConfigChannel, prefixes []string) bool {
+// isSeenBy reports whether a channel's status describes its current spec, and the ConfigSet's keys.
+func (o *observed) isSeenBy(channel *v1.ConfigChannel) bool {
 	status := &channel.Status
-	sawKeys := status.Revision >= int64(o.lastWrite(o.declaredUnder(prefixes)))
+	sawKeys := status.Revision >= int64(o.lastWrite(o.keysOf(channel)))
 	return sawKeys && status.ObservedGeneration == channel.Generation
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
@@ -38,13 +39,13 @@ func (o *observed) readDelivery(
 	if d.err != nil || status.Rollout == nil {
 		return d // The channel has no rollout to compare these keys with.
 	}
-	d.inStable, d.err = o.isInRelease(ctx, s, status.Stable, prefixes)
+	d.inStable, d.err = o.isInRelease(ctx, s, channel, status.Stable)
 	// After a completed rollout, the candidate is the stable release, so one comparison answers for both.
 	if d.err != nil || status.Rollout.Release == status.Stable {
 		d.inCandidate = d.inStable
 		return d
 	}
-	d.inCandidate, d.err = o.isInRelease(ctx, s, status.Rollout.Release, prefixes)
+	d.inCandidate, d.err = o.isInRelease(ctx, s, channel, status.Rollout.Release)
 	return d
 }
 
@@ -66,14 +67,15 @@ func (o *observed) lastWrite(keys []string) (revision uint64) {
 	return revision
 }
 
-// isInRelease reports whether a release exists, and has the ConfigSet's content under the prefixes.
+// isInRelease reports whether a channel's release exists, and gives readers the ConfigSet's content as declared: with
+// the same keys, and merged in the channel's layers.
 func (o *observed) isInRelease(
-	ctx context.Context, s *configsync.Store, release string, prefixes []string,
+	ctx context.Context, s *configsync.Store, channel *v1.ConfigChannel, release string,
 ) (bool, error) {
 	if release == "" {
 		return false, nil
 	}
-	for _, prefix := range prefixes {
+	for _, prefix := range configsync.RolledOutPrefixes(channel, o.set) {
 		// Diff yields nothing for equal content, so the first difference or error decides.
 		for _, err := range s.Diff(ctx, s.Namespace, store.DiffOptions{
 			Prefix:      prefix,
@@ -86,5 +88,12 @@ func (o *observed) isInRelease(
 			return false, err
 		}
 	}
-	return true, nil
+	if channel.Namespace != o.set.Namespace {
+		return true, nil // Another team's change of its layers must not fail this team's deploy.
+	}
+	differs, err := s.HasOtherLayers(ctx, release, channel.Spec.Prefix, channel.Spec.Layers)
+	if errors.Is(err, store.CodeForbidden) {
+		return true, nil // The ConfigSet may read only its own layers.
+	}
+	return err == nil && !differs, err
 }

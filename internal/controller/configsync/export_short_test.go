@@ -7,6 +7,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/tier"
 )
@@ -110,5 +111,74 @@ func TestChannelRollsOutChangedLayers(t *testing.T) {
 			return fmt.Sprint(digest != delivered && digest != "<nil>")
 		})
 		s.awaitIdle(live)
+	}
+}
+
+// TestVerdictCoversChangedLayers deploys commits that change only spec.layers, so each release has the same keys.
+func TestVerdictCoversChangedLayers(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
+	s.operate(quick, false)
+	set := s.set(s.pay, "app", "prefix: app/, data: {base/a: base, eu/a: eu, prod/a: prod}")
+	deploy := func(layers, ready, verdict string) {
+		t.Helper()
+		live := s.await(s.channel(s.pay, "layers: ["+layers+"]"), ready)
+		if ready == "Progressing" {
+			eventually(t, "running", func() string { return s.field(live, "status.rollout.state") })
+		}
+		s.await(set, verdict)
+	}
+	const first = "app/base/, app/eu/, app/prod/"
+	deploy(first, "Synced", "Delivered")
+
+	deploy("app/base/, app/prod/, app/eu/", "Progressing", "Delivering")
+	_, err := s.store.WithdrawRollout(t.Context(), s.pay, "live", "wrong order", store.RolloutOptions{})
+	must(t, err)
+	s.wait("app", 8, "wrong order")
+	deploy(first, "Synced", "Delivered")
+
+	deploy("app/eu/, app/prod/, app/base/", "RolloutRefused", "KeysRefused")
+	s.wait("app", 1, "name the base first")
+	deploy(first, "Synced", "Delivered")
+
+	deploy("app/base/, app/prod/", "Progressing", "Delivering")
+	_, err = s.store.PromoteRollout(t.Context(), s.pay, "live", store.RolloutOptions{})
+	must(t, err)
+	s.wait("app", 0, "has the keys")
+}
+
+// TestVerdictIgnoresOtherTeamsLayers gives a team one layer of a channel, whose owner then reorders the layers.
+func TestVerdictIgnoresOtherTeamsLayers(t *testing.T) {
+	tier.Long(t)
+	for name, c := range map[string]struct {
+		hasOwnChannel bool
+		mayRead       string
+	}{
+		"a channel of another namespace": {false, "app/"},
+		"unreadable layers":              {true, "app/eu/"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := sharedKube(t).newFixture(t, 1)
+			s.operate(quick, false)
+			owner := s.pay
+			if c.hasOwnChannel {
+				owner = s.shop
+			}
+			rights := []access.Right{access.Read, access.Write}
+			_, err := s.store.PutAccess(t.Context(), s.pay, &access.Document{Mode: access.Enforced, Rules: []access.Rule{
+				{Who: []string{"configsets:" + s.shop}, May: rights, Keys: []string{c.mayRead}},
+				{Who: []string{"configchannels:" + owner}, May: rights, Keys: []string{"app/"}},
+			}}, store.AccessOptions{})
+			must(t, err)
+			s.put(s.pay, "app/prod/a", "prod")
+			set := s.await(s.set(s.shop, "eu", "namespace: "+s.pay+", prefix: app/eu/, data: {a: eu}"), "Synced")
+			s.channel(owner, "namespace: "+s.pay+", layers: [app/eu/, app/prod/]")
+			s.await(set, "Delivered")
+
+			live := s.channel(owner, "namespace: "+s.pay+", layers: [app/prod/, app/eu/]")
+			eventually(t, "running", func() string { return s.field(live, "status.rollout.state") })
+			s.awaitPass(set)
+			s.await(set, "Delivered")
+		})
 	}
 }

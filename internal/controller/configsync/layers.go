@@ -1,7 +1,9 @@
 package configsync
 
 import (
+	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -23,6 +25,22 @@ func RolledOutPrefixes(channel *v1.ConfigChannel, set *v1.ConfigSet) (prefixes [
 		}
 	}
 	return prefixes
+}
+
+// HasOtherLayers reports whether a release and a channel both have layers, but not the same in the same order. prefix
+// and layers are the channel's.
+func (s *Store) HasOtherLayers(ctx context.Context, name, prefix string, layers []string) (bool, error) {
+	if len(layers) == 0 {
+		return false, nil
+	}
+	release, err := s.Release(ctx, s.Namespace, name, store.ReleaseOptions{Prefix: prefix})
+	if errors.Is(err, store.CodeNoRelease) {
+		return false, nil // It has a wider prefix than the channel, so a person has chosen it.
+	}
+	if err != nil {
+		return false, err
+	}
+	return release.Layers != "" && !slices.Equal(release.Layers.List(), layers), nil
 }
 
 // IsOutsideRelease reports whether a diff failed because its release doesn't hold the prefix.

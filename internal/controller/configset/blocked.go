@@ -40,8 +40,8 @@ func (o *observed) readBlocker(
 		return none, nil
 	}
 	// A fix that only deletes a key raises no revision, so compare the content too.
-	isWithdrawn, err := o.isInRelease(ctx, s, first, first.Status.Rollout.Release)
-	if !isWithdrawn {
+	withdrawn, err := o.compareWithRelease(ctx, s, first, first.Status.Rollout.Release)
+	if withdrawn != sameContent {
 		return none, err
 	}
 	earlier := o.readExports(ctx, cache, first.Name)

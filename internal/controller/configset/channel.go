@@ -17,7 +17,7 @@ import (
 // must have the declared keys at o.revision.
 //
 // A channel serves releases, which are fixed copies of the keys. A rollout moves the readers from the stable
-// release to a new release, the candidate. So readDelivery compares the keys with both releases.
+// release to a new release, the candidate. So readDelivery compares the keys and layers with both releases.
 func (o *observed) readDelivery(
 	ctx context.Context, live, cache client.Reader, s *configsync.Store, d delivery,
 ) delivery {
@@ -39,13 +39,15 @@ func (o *observed) readDelivery(
 	if d.err != nil || status.Rollout == nil {
 		return d // The channel has no rollout to compare these keys with.
 	}
-	d.inStable, d.err = o.isInRelease(ctx, s, channel, status.Stable)
+	stable, err := o.compareWithRelease(ctx, s, channel, status.Stable)
+	d.inStable, d.changesOnlyLayers, d.err = stable == sameContent, stable == otherLayers, err
 	// After a completed rollout, the candidate is the stable release, so one comparison answers for both.
 	if d.err != nil || status.Rollout.Release == status.Stable {
 		d.inCandidate = d.inStable
 		return d
 	}
-	d.inCandidate, d.err = o.isInRelease(ctx, s, channel, status.Rollout.Release)
+	candidate, err := o.compareWithRelease(ctx, s, channel, status.Rollout.Release)
+	d.inCandidate, d.err = candidate == sameContent, err
 	return d
 }
 
@@ -67,13 +69,23 @@ func (o *observed) lastWrite(keys []string) (revision uint64) {
 	return revision
 }
 
-// isInRelease reports whether a channel's release exists, and gives readers the ConfigSet's content as declared: with
-// the same keys, and merged in the channel's layers.
-func (o *observed) isInRelease(
+// A releaseMatch says how a channel's release differs from what is declared.
+type releaseMatch int
+
+const (
+	// otherKeys also stands for a missing release, and for a failed comparison.
+	otherKeys releaseMatch = iota
+	// otherLayers means that the release has the ConfigSet's keys, but its readers merge them differently.
+	otherLayers
+	sameContent
+)
+
+// compareWithRelease compares the ConfigSet's keys, and the channel's spec.layers, with one of the channel's releases.
+func (o *observed) compareWithRelease(
 	ctx context.Context, s *configsync.Store, channel *v1.ConfigChannel, release string,
-) (bool, error) {
+) (releaseMatch, error) {
 	if release == "" {
-		return false, nil
+		return otherKeys, nil
 	}
 	for _, prefix := range configsync.RolledOutPrefixes(channel, o.set) {
 		// Diff yields nothing for equal content, so the first difference or error decides.
@@ -83,17 +95,23 @@ func (o *observed) isInRelease(
 			To:          o.revision,
 		}) {
 			if errors.Is(err, store.CodeNoRelease) || configsync.IsOutsideRelease(err) {
-				return false, nil
+				return otherKeys, nil
 			}
-			return false, err
+			return otherKeys, err
 		}
 	}
-	if channel.Namespace != o.set.Namespace {
-		return true, nil // Another team's change of its layers must not fail this team's deploy.
+	// Another team's layers must not fail this team's deploy, and a paused channel's spec isn't in force.
+	if channel.Namespace != o.set.Namespace || channel.Spec.ReconcilePolicy == v1.ReconcilePaused {
+		return sameContent, nil
 	}
 	differs, err := s.HasOtherLayers(ctx, release, channel.Spec.Prefix, channel.Spec.Layers)
-	if errors.Is(err, store.CodeForbidden) {
-		return true, nil // The ConfigSet may read only its own layers.
+	switch {
+	case errors.Is(err, store.CodeForbidden):
+		return sameContent, nil // Some layers are unreadable, so the keys decide.
+	case err != nil:
+		return otherKeys, err
+	case differs:
+		return otherLayers, nil
 	}
-	return err == nil && !differs, err
+	return sameContent, nil
 }

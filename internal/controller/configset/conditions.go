@@ -60,6 +60,8 @@ type delivery struct {
 	// inStable is set if the stable release has the ConfigSet's content. inCandidate is set if the release of
 	// the last rollout has that content, whether or not the rollout still runs.
 	inStable, inCandidate bool
+	// changesOnlyLayers is set if the stable release has the keys, but not the channel's layers. inStable is then unset.
+	changesOnlyLayers bool
 	// triesOnlyCandidate is set if the stable release lacks nothing but the candidate of an import's source.
 	triesOnlyCandidate bool
 	// blocker is the verdict if the channel starts no rollout until somebody acts, and otherwise the zero value.
@@ -278,9 +280,9 @@ func setDeliveryConditions(set *v1.ConfigSet, v verdict, digest string, now time
 	// A deploy tool trusts a status whose observedGeneration is current, but editing a ConfigMap or Secret
 	// doesn't raise the ConfigSet's generation. If such an edit caused Stalled, the tool would apply the revert,
 	// read the outdated Stalled before the operator has noticed, and fail again. So the ConfigSet stays
-	// Reconciling instead. The same goes for the reason ContentRejected, whose revert may change only a
-	// ConfigExport, unless the content came with a pod template.
-	changedInPlace := digest != status.FirstDigest
+	// Reconciling instead. The same goes for a ConfigChannel's layers, and for the reason ContentRejected, whose
+	// revert may change only a ConfigExport, unless the content came with a pod template.
+	changedInPlace := digest != status.FirstDigest || v.changesOnlyLayers
 	keysFailed := condition.Reason == v1.ReasonKeysWithdrawn || condition.Reason == v1.ReasonKeysRefused
 	podsFailed := condition.Reason == v1.ReasonContentRejected && v.hasFailedBake
 	stalled := (keysFailed || podsFailed) && !changedInPlace

@@ -32,6 +32,8 @@ type verdict struct {
 	digest       string
 	// hasFailedBake is set if deploy tools should give up on the reason ContentRejected.
 	hasFailedBake bool
+	// changesOnlyLayers is that of the delivery that gave the reason.
+	changesOnlyLayers bool
 	// laterReason is the true reason behind Baking, if only resources of a later sync wave keep the keys from the pods.
 	laterReason string
 }
@@ -229,7 +231,7 @@ func (o *observed) combineChannels(all []delivery, ready configsync.ConditionRea
 			warnings = append(warnings, parts[1:]...)
 		}
 		if v.Reason == "" || slices.Index(worstFirst, result.Reason) < slices.Index(worstFirst, v.Reason) {
-			v.ConditionReason = result
+			v.ConditionReason, v.changesOnlyLayers = result, d.changesOnlyLayers
 		}
 		counted.exports = append(counted.exports, d.exports...)
 	}

@@ -135,6 +135,8 @@ func TestVerdictCoversChangedLayers(t *testing.T) {
 	_, err := s.store.WithdrawRollout(t.Context(), s.pay, "live", "wrong order", store.RolloutOptions{})
 	must(t, err)
 	s.wait("app", 8, "wrong order")
+	// The revert doesn't change the ConfigSet, so a deploy tool would read Stalled as the revert's result.
+	s.equal("the status for deploy tools", s.kstatus(s.await(set, "KeysWithdrawn")), "InProgress")
 	deploy(first, "Synced", "Delivered")
 
 	deploy("app/eu/, app/prod/, app/base/", "RolloutRefused", "KeysRefused")
@@ -144,6 +146,11 @@ func TestVerdictCoversChangedLayers(t *testing.T) {
 	deploy("app/base/, app/prod/", "Progressing", "Delivering")
 	_, err = s.store.PromoteRollout(t.Context(), s.pay, "live", store.RolloutOptions{})
 	must(t, err)
+	s.wait("app", 0, "has the keys")
+
+	s.await(s.channel(s.pay, "reconcilePolicy: Paused, layers: [app/prod/, app/base/]"), "SyncPaused")
+	s.await(s.set(s.pay, "app", "prefix: app/, waitFor: live, data: {base/a: new, prod/a: prod}"), "Synced")
+	s.forceRollout(true)
 	s.wait("app", 0, "has the keys")
 }
 

@@ -85,9 +85,11 @@ func TestRequestsOfConfigSetWithoutImports(t *testing.T) {
 
 	setReads := s.readsOf(access.ConfigSets, "cart")
 	channelReads := s.readsOf(access.ConfigChannels, "live")
+	// The diff compares the stable release's keys, and the last request reads its layers.
+	const comparison = "[POST can-i GET keys GET diff GET releases]"
 	for _, c := range []struct{ name, fields, want string }{
-		{"at rest", "data: {prod/x: '1'}", "[POST can-i GET keys GET diff], reads: 1 and 1, writes: 0"},
-		{"with waitFor", "data: {prod/x: '1'}, waitFor: live", "[POST can-i GET keys GET diff], reads: 1 and 1, writes: 1"},
+		{"at rest", "data: {prod/x: '1'}", comparison + ", reads: 1 and 1, writes: 0"},
+		{"with waitFor", "data: {prod/x: '1'}, waitFor: live", comparison + ", reads: 1 and 1, writes: 1"},
 		{"for a change", "data: {prod/x: '2'}", "[POST can-i GET keys POST txn], reads: 1 and 1, writes: 1"},
 	} {
 		s.set(s.shop, "cart", "prefix: cart/, "+c.fields)

@@ -107,7 +107,7 @@ var testSupport = Rules{
 	},
 	"test/harness/widestore": {
 		May: []string{"std", "./internal/node/httpapi", "./internal/node/identity", "./pkg/access", "./pkg/config",
-			"./test/harness/..."},
+			"./test/harness/...", "./test/tier"},
 	},
 	"test/client": {
 		May:   []string{"std"},

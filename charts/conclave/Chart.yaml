@@ -2,8 +2,8 @@ apiVersion: v2
 name: conclave
 description: The operator of Conclave, a replicated configuration service for Kubernetes
 type: application
-version: 0.12.0
-appVersion: "0.12.0"
+version: 0.13.0
+appVersion: "0.13.0"
 kubeVersion: ">= 1.32.0-0"
 keywords: [configuration, raft, operator]
 annotations:

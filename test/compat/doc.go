@@ -30,7 +30,7 @@
 // Right after a release, add it to release.All and record it with its own programs. That replaces the
 // surface:
 //
-//	go test ./test/compat -short -record 0.12.0
+//	go test ./test/compat -short -record 0.13.0
 //
 // When the work on the next version begins, let the tests of upgrades start from the new release: set upgradeBase in
 // package release, and release and release_commit in test/e2e/kube.sh.

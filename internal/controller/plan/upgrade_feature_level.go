@@ -11,8 +11,8 @@ import (
 // This file recognizes an image that is too old for the store, so that planImage can hold it back. A member
 // that lacks the store's feature level keeps running, but serves nothing.
 
-// releaseLevels maps the minor version of each earlier 0.x release to its highest feature level.
-var releaseLevels = map[uint]uint64{1: 1, 2: 4, 3: 5, 4: 6, 5: 7, 6: 8, 7: 8, 8: 8, 9: 8, 10: 9, 11: 9, 12: 9}
+// releaseLevels maps the minor version of each 0.x release to its highest feature level.
+var releaseLevels = map[uint]uint64{1: 1, 2: 4, 3: 5, 4: 6, 5: 7, 6: 8, 7: 8, 8: 8, 9: 8, 10: 9, 11: 9, 12: 9, 13: 9}
 
 // storeLevel returns the store's feature level, or 0 if it is unknown.
 func storeLevel(o *Observed, plan Plan) uint64 {

@@ -35,6 +35,7 @@ var All = []Release{
 	{"0.10.0", "39d7f3fe39f4df9da9c45395b1d70a65e8cd7b33", 9},
 	{"0.11.0", "41ff4234dfc8971c240e8265de212ba6849db9d8", 9},
 	{"0.12.0", "801d97fe8aeda840fa199e8fae03259f277c34d7", 9},
+	{"0.13.0", "72cfda0faee6f9f8a77e404844a230025c46a3e8", 9},
 }
 
 // Last returns the newest release.

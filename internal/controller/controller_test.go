@@ -80,8 +80,7 @@ func TestIdleReconcileWritesNothing(t *testing.T) {
 	tier.CI(t)
 	e := apiServer(t)
 	c := e.ready(t)
-	before := e.writes.Load()
-	for i := range 20 {
+	causePass := func(i int) {
 		asked, _ := e.members.lastAsked(c.url(0))
 		pod := &corev1.Pod{}
 		c.must(c.get(pod, "cfg-0"))
@@ -94,6 +93,22 @@ func TestIdleReconcileWritesNothing(t *testing.T) {
 			}
 			return "no pass has come"
 		})
+	}
+	// A pass that began with an outdated cache repeats the last write of the status, which the API server refuses.
+	// Such a pass may answer the first nudge, but not the second.
+	eventually(t, func() string {
+		live, cached := c.resource(), new(v1.RaftCluster)
+		c.must(e.cache.Get(t.Context(), client.ObjectKeyFromObject(live), cached))
+		if cached.ResourceVersion != live.ResourceVersion {
+			return "the operator's cache lacks the last status"
+		}
+		return ""
+	})
+	causePass(-2)
+	causePass(-1)
+	before := e.writes.Load()
+	for i := range 20 {
+		causePass(i)
 	}
 	if writes := e.writes.Load() - before; writes != 0 {
 		t.Errorf("20 passes over a cluster at rest made %d writes", writes)

@@ -85,6 +85,8 @@ type environment struct {
 	// operator has the chart's permissions, and records which of them are used.
 	operator *rest.Config
 	members  *fakeMembers
+	// cache is that of the first operator.
+	cache client.Reader
 	// certificates holds the certificates that members have presented, by server name.
 	certificates sync.Map
 	writes       atomic.Int64
@@ -226,6 +228,9 @@ func (e *environment) runOperator(ctx context.Context, operator *rest.Config, na
 	})
 	if err != nil {
 		return nil, err
+	}
+	if e.cache == nil {
+		e.cache = mgr.GetCache()
 	}
 	reconciler := &Reconciler{
 		Client:       mgr.GetClient(),

@@ -85,6 +85,9 @@ func TestManyWatchesOfOnePrefix(t *testing.T) {
 	for lines.Scan() && lines.Text() != "PASS" {
 		t.Errorf("the clients say %s, want PASS", lines.Text())
 	}
+	if err := lines.Err(); err != nil {
+		t.Fatal(err)
+	}
 	if err := child.Wait(); err != nil {
 		t.Fatal(err)
 	}

@@ -118,31 +118,34 @@ func killWriter(t *testing.T, dir string) progress {
 		t.Fatal(err)
 	}
 	var p progress
-	reports := bufio.NewScanner(out)
+	reports := bufio.NewReader(out)
+	// A line without its end doesn't count, because Kill may have cut it.
+	readReport := func() bool {
+		line, err := reports.ReadString('\n')
+		if err == io.EOF {
+			return false
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.read(t, line)
+		return true
+	}
 	if os.Getenv(writerSmall) == "" {
-		for n := 1 + rand.IntN(60); n > 0 && reports.Scan(); n-- {
-			p.read(t, reports.Text())
+		for n := 1 + rand.IntN(60); n > 0; n-- {
+			readReport()
 		}
 	} else {
 		// The first large write shows how long one takes. The kill falls into the second.
 		var at [3]time.Time
-		for n := 0; n < len(at) && reports.Scan(); n++ {
+		for n := 0; n < len(at) && readReport(); n++ {
 			at[n] = time.Now()
-			p.read(t, reports.Text())
 		}
 		time.Sleep(rand.N(max(at[1].Sub(at[0]), 1)))
 	}
 	_ = cmd.Process.Kill()
-	// What it reported until the signal came counts too. Kill may have cut the
-	// last line.
-	rest, err := io.ReadAll(out)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for lines := bytes.SplitAfter(rest, []byte("\n")); len(lines) > 0; lines = lines[1:] {
-		if bytes.HasSuffix(lines[0], []byte("\n")) {
-			p.read(t, string(lines[0]))
-		}
+	for readReport() {
+		// What it reported until the signal came counts too.
 	}
 	_ = cmd.Wait()
 	if stderr.Len() > 0 {

@@ -74,7 +74,7 @@ linters:
     generated: strict
     rules:
       # Main packages may print and exit. So may tests, because some run as a child process.
-      - {path: ^cmd/|^examples/|^tools/image/main\.go$|^test/(e2e/writer|figures|gray|harness/solonode/serve|tier/runner)/main\.go$|_test\.go$, linters: [forbidigo], text: "main|randomness"}
+      - {path: ^cmd/|^examples/|^tools/(image|vet)/main\.go$|^test/(e2e/writer|figures|gray|harness/solonode/serve|tier/runner)/main\.go$|_test\.go$, linters: [forbidigo], text: "main|randomness"}
       - {path: ^test/harness/bubble/, linters: [forbidigo]}
       # A test may ignore irrelevant bodies and errors, and may compare errors exactly.
       - {path: _test\.go$, linters: [bodyclose, errcheck, errorlint]}

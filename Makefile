@@ -56,9 +56,11 @@ tidy-check:
 	go mod tidy -diff
 vet:
 	go vet ./...
-# This proves that source and tests compile for macOS. The linter has vetted them for this platform.
-vet-darwin:
-	GOOS=darwin GOARCH=arm64 go vet ./...
+# This proves that source and tests pass the type checker for macOS. The linter has vetted them for this platform.
+vet-darwin: bin/vet
+	GOOS=darwin GOARCH=arm64 bin/vet ./...
+bin/vet: FORCE
+	go -C tools build -o ../$@ ./vet
 lint:
 	$(TOOL) golangci-lint run --allow-parallel-runners
 	go -C tools tool golangci-lint run --allow-parallel-runners

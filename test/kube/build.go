@@ -16,11 +16,13 @@ import (
 	"time"
 )
 
-// Flags of every build. They are part of Go's build cache key, so changing one recompiles Kubernetes. Debug data
-// and profile-guided optimization are off, because they make a first build much longer.
+// Flags of every build. They are part of Go's build cache key, so changing one recompiles Kubernetes. Debug data,
+// profile-guided optimization and inlining are off, because they make a first build longer. The standard
+// library keeps its inlining, because the runtime's speed depends on it.
 const (
 	goFlags     = "-mod=readonly -trimpath -buildvcs=false -pgo=off"
-	gcFlags     = "all=-dwarf=false"
+	gcFlags     = "all=-dwarf=false -l"
+	stdGCFlags  = "std=-dwarf=false" // For a package that matches both patterns, go takes the later flag.
 	baseLdflags = "-s -w "
 )
 
@@ -119,7 +121,7 @@ func (c cache) buildOne(ctx context.Context, component component, folder, sum st
 	}
 	for _, program := range component.programs {
 		// Use a low priority, because the build occupies all CPUs for a long time.
-		cmd := exec.CommandContext(ctx, "nice", "-n", "10", "go", "build", "-gcflags="+gcFlags,
+		cmd := exec.CommandContext(ctx, "nice", "-n", "10", "go", "build", "-gcflags="+gcFlags, "-gcflags="+stdGCFlags,
 			"-ldflags="+baseLdflags+component.ldflags, "-o", filepath.Join(c.bin(), program.file), program.pkg)
 		cmd.Dir = folder
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS="+goFlags, "GOTOOLCHAIN=local", "GOWORK=off")
@@ -152,7 +154,7 @@ func replaceLink(target, link string) error {
 // fingerprint hashes a component's build inputs: sources, pinned versions, flags and the Go version.
 func (c component) fingerprint(folder, toolchain string) (string, error) {
 	sum := sha256.New()
-	fmt.Fprintf(sum, "%s\n%s\n%s\n%s\n%v\n", toolchain, goFlags, gcFlags, baseLdflags+c.ldflags, c)
+	fmt.Fprintf(sum, "%s\n%s\n%s\n%s\n%s\n%v\n", toolchain, goFlags, gcFlags, stdGCFlags, baseLdflags+c.ldflags, c)
 	err := filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err

@@ -11,6 +11,9 @@ export GOFLAGS     := -trimpath $(filter-out -trimpath,$(shell go env GOFLAGS))
 
 # Each `command -v` has a redirection, because GNU make 4.2 would otherwise look for a program named "command".
 
+# conda-install makes the target's folder a conda environment with the packages $(1).
+conda-install = micromamba create --yes --quiet --prefix $(CURDIR)/$@ --override-channels --channel conda-forge $(1)
+
 .PHONY: help
 help:
 	@awk -F ':.*## ' '/^[a-z0-9.-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -130,16 +133,21 @@ fresh:
 	@new=$$(mktemp -d) && trap 'rm -rf "$$new"' EXIT && $(call generate-into,$$new) \
 		&& for file in $(GENERATED); do cmp "$$file" "$$new/$$file" || { echo "stale: run make generate"; exit 1; }; done
 
-# install.yaml writes the file INSTALL, which installs IMAGE (NAME:TAG). It takes Helm from HELM or the PATH,
-# or builds it with test/kube. SET holds chart values, as for Helm's --set.
+# Helm comes from the variable HELM or from the PATH. Otherwise it is built, so that a user needs only Go.
+HELM_VERSION := v4.2.0
+BUILT_HELM   := bin/helm-$(HELM_VERSION)/helm
+HELM_PROGRAM := $(or $(HELM),$(shell command -v helm 2>/dev/null),$(BUILT_HELM))
+$(BUILT_HELM):
+	GOOS= GOARCH= GOBIN='$(CURDIR)/$(@D)' go install helm.sh/helm/v4/cmd/helm@$(HELM_VERSION)
+
+# install.yaml writes the file INSTALL, which installs IMAGE (NAME:TAG). SET holds chart values, as for Helm's --set.
 INSTALL ?= bin/install.yaml
 .PHONY: install.yaml
-install.yaml: $(if $(HELM)$(shell command -v helm 2>/dev/null),,bin/kube) ## write the operator as plain manifests; IMAGE=NAME:TAG SET=KEY=VALUE,...
+install.yaml: $(filter $(BUILT_HELM),$(HELM_PROGRAM)) ## write the operator as plain manifests; IMAGE=NAME:TAG SET=KEY=VALUE,...
 	@image='$(IMAGE)'; case "$${image##*/}" in *@*) false;; *:*);; *) false;; esac || { echo "IMAGE=$$image: want NAME:TAG" >&2; exit 1; }; \
-		helm=$${HELM:-$$(command -v helm)} || { bin/kube build helm && helm=$$(bin/kube env HELM); } || exit 1; \
 		mkdir -p '$(dir $(INSTALL))' && { printf '%s\n' 'apiVersion: v1' 'kind: Namespace' 'metadata:' '  name: conclave-system' \
 			'  labels:' '    pod-security.kubernetes.io/enforce: restricted'; \
-		"$$helm" template conclave charts/conclave --namespace conclave-system --skip-tests --set crd.keep=false $(if $(SET),--set '$(SET)') \
+		'$(HELM_PROGRAM)' template conclave charts/conclave --namespace conclave-system --skip-tests --set crd.keep=false $(if $(SET),--set '$(SET)') \
 			--set-string "image.repository=$${image%:*},image.tag=$${image##*:}"; } > '$(INSTALL)' || { rm -f '$(INSTALL)'; exit 1; }
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
@@ -148,21 +156,20 @@ dist: build bin/imagetool bin/linux-$(ARCH) ## build a release into dist/; VERSI
 	rm -rf dist
 	$(MAKE) install.yaml IMAGE='$(TAGGED)' INSTALL=dist/install.yaml
 	$(MAKE) install.yaml IMAGE='$(TAGGED)' INSTALL=dist/install-trials.yaml SET=rbac.restartWorkloads=true
-	HELM=$${HELM:-$$(command -v helm || echo "$$(bin/kube env HELM)")} \
-		DIST=dist VERSION='$(VERSION)' IMAGE='$(TAGGED)' PLATFORMS='$(PLATFORMS)' ARCH='$(ARCH)' \
+	HELM='$(HELM_PROGRAM)' DIST=dist VERSION='$(VERSION)' IMAGE='$(TAGGED)' PLATFORMS='$(PLATFORMS)' ARCH='$(ARCH)' \
 		tools/dist.sh archives chart schemas readers image checksums
 
 # cosign and syft come from conda-forge if micromamba is installed, and otherwise from the PATH.
 SIGNING_TOOLS := $(if $(shell command -v micromamba 2>/dev/null),bin/signing-tools)
 bin/signing-tools:
-	micromamba create --yes --quiet --prefix $(CURDIR)/$@ --channel conda-forge cosign=3.0.4 syft=1.44.0
+	$(call conda-install,cosign=3.0.4 syft=1.44.0)
 publish: $(SIGNING_TOOLS) ## build a release, push its image and chart, and sign both; IMAGE=REGISTRY/NAME COSIGN_KEY=FILE
 	@PATH="$(CURDIR)/bin/signing-tools/bin:$$PATH" IMAGE='$(TAGGED)' VERSION='$(VERSION)' ARCHS='$(ARCHS)' tools/publish.sh
 
 # Consul and Traefik come from the PATH, or from conda-forge if micromamba is installed.
 CONSUL_TOOLS := $(if $(shell command -v micromamba 2>/dev/null),bin/consul-tools)
 bin/consul-tools:
-	micromamba create --yes --quiet --prefix $(CURDIR)/$@ --channel conda-forge consul=1.7.3 traefik=3.7.1
+	$(call conda-install,consul=1.7.3 traefik=3.7.1)
 
 # BENCH holds extra flags for test/bench, such as --only=R1,W2.
 BENCH ?=

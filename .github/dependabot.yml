@@ -19,13 +19,7 @@ updates:
       - /test/e2e/consul/flagd
       - /test/e2e/consul/template
       - /test/kube
-      - /test/kube/components/cni
-      - /test/kube/components/containerd
-      - /test/kube/components/coredns
-      - /test/kube/components/etcd
-      - /test/kube/components/helm
-      - /test/kube/components/hyperkube
-      - /test/kube/components/pause
+      - /test/kube/newest
       - /test/harness/s3/server
       - /tools
     schedule: {interval: monthly}

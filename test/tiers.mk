@@ -4,7 +4,7 @@
 
 # Debian packages that the tiers above make test need. .ci/run installs them. gcc is for the race detector,
 # openssl for docs/operate/tls.md, buildah for the Dockerfile, the mkfs tools for power cuts, and the rest for test/kube.
-PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs runc iproute2 nftables util-linux mount procps strace
+PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs containerd runc iproute2 nftables util-linux mount procps strace
 # Third-party programs that tests run. Each is listed only if it isn't installed.
 PACKAGES += $(shell command -v node >/dev/null || echo nodejs; command -v javac >/dev/null || echo default-jdk-headless)
 PACKAGES += $(shell command -v kubectl >/dev/null || echo kubernetes-client)
@@ -49,7 +49,7 @@ test: bin/runner ## run the short tests; needs only Go
 ci: bin/runner ## also run the linters, and test races, the console, faults and Kubernetes (Linux, root, Debian packages)
 	@$(PHASES) test $(LINTERS) ci-race ci-packages ci-process ci-console ci-kube
 
-AREAS := raft store node client operator race process gray consul console kube oldest demos
+AREAS := raft store node client operator race process gray consul console kube oldest newest demos
 AREA  ?= $(AREAS)
 areas:
 	@printf '%s\n' $(AREAS)
@@ -99,9 +99,9 @@ KUBE_MODULE  := test/kube
 BENCH_MODULE := test/bench
 TOOLS_MODULE := tools
 
-# with-assets starts a command that needs an API server, kubectl and Helm. A given KUBEBUILDER_ASSETS is used as it is.
+# with-assets starts a command that needs an API server, kubectl and Helm. A given KUBEBUILDER_ASSETS or HELM is used as it is.
 ifdef KUBE
-with-assets = bin/kube build envtest $(if $(HELM),,helm) && assets=$$(bin/kube env KUBEBUILDER_ASSETS) \
+with-assets = $(if $(and $(KUBEBUILDER_ASSETS),$(HELM)),,bin/kube install &&) assets=$$(bin/kube env KUBEBUILDER_ASSETS) \
 	&& export KUBEBUILDER_ASSETS="$$assets" HELM="$${HELM:-$$(bin/kube env HELM)}" &&
 endif
 
@@ -237,21 +237,29 @@ release-console: $(CONSOLE_TOOLS)
 release-kube: export FAILURES = test/e2e/kube/results.md
 $(call in-both,kube): build bin/writer $(KUBE) $(SIGNING_TOOLS)
 	test/e2e/kube.sh
+
+# The areas "oldest" and "newest" run these rows on other versions of Kubernetes.
+VERSION_ROWS := follow the README|upgrade from the last release|restore from a volume claim
+# on-kubernetes runs them on the programs in the folder $(2). No cluster has the name $(1), so kube.sh starts its own
+# Kubernetes instead of using that of make kube-up.
+on-kubernetes = CONCLAVE_KUBE_NAME=$(1) CONCLAVE_KUBE_PROGRAMS=$(CURDIR)/$(2) test/e2e/kube.sh '$(VERSION_ROWS)'
 # The oldest Kubernetes that the chart allows. test/dist compares this version with the chart's.
 OLDEST_KUBERNETES := 1.32
 OLDEST_PROGRAMS   := bin/kubernetes-$(OLDEST_KUBERNETES)
-OLDEST_ROWS       := follow the README|upgrade from the last release|restore from a volume claim
 $(OLDEST_PROGRAMS):
-	micromamba create --yes --quiet --prefix $(CURDIR)/$@ --channel conda-forge \
-		$(foreach part,server node client,kubernetes-$(part)=$(OLDEST_KUBERNETES))
+	$(call conda-install,$(foreach part,server node client,kubernetes-$(part)=$(OLDEST_KUBERNETES)))
 ifneq ($(shell command -v micromamba 2>/dev/null),)
-# The cluster's name is unused, so that kube.sh starts its own Kubernetes instead of using that of make kube-up.
 $(call in-both,oldest): build bin/writer $(KUBE) $(OLDEST_PROGRAMS)
-	CONCLAVE_KUBE_NAME=oldest CONCLAVE_KUBE_PROGRAMS=$(CURDIR)/$(OLDEST_PROGRAMS)/bin test/e2e/kube.sh '$(OLDEST_ROWS)'
+	$(call on-kubernetes,oldest,$(OLDEST_PROGRAMS)/bin)
+# conda-forge lacks the newest Kubernetes, so it is built.
+$(call in-both,newest): build bin/writer $(KUBE)
+	test/kube/newest/build.sh bin/kubernetes-newest
+	$(call on-kubernetes,newest,bin/kubernetes-newest)
 else
-$(call in-both,oldest):
-	@$(call skip,Kubernetes $(OLDEST_KUBERNETES): needs micromamba)
+$(call in-both,oldest) $(call in-both,newest):
+	@$(call skip,$@: needs micromamba)
 endif
+
 $(call in-both,demos): $(KUBE) site-test
 	test/e2e/check-demo.sh demo
 	test/e2e/check-demo.sh kube-demo

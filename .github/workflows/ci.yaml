@@ -39,8 +39,9 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     # The tests make namespaces, control groups and loop devices, and mount overlays below the volumes.
+    # Debian's release pins the versions of containerd and runc.
     container:
-      image: golang:1.26-trixie
+      image: golang:1.26-bookworm
       options: --privileged --cgroupns=host --init
       volumes: ["/dev:/dev", "/lib/modules:/lib/modules:ro", /tmp, /var/lib/conclave-kube]
     steps:

@@ -38,7 +38,7 @@ jobs:
     timeout-minutes: 240
     # The same container as in ci.yaml.
     container:
-      image: golang:1.26-trixie
+      image: golang:1.26-bookworm
       options: --privileged --cgroupns=host --init
       volumes: ["/dev:/dev", "/lib/modules:/lib/modules:ro", /tmp, /var/lib/conclave-kube]
     steps:
@@ -56,10 +56,6 @@ jobs:
         run: |
           apt-get update
           make --silent debian-packages | xargs apt-get install --yes --no-install-recommends
-      # The Makefile takes Consul and Traefik from conda-forge.
-      - uses: mamba-org/setup-micromamba@v3
-        with:
-          init-shell: none
       - run: STRICT=1 make test-long AREA="$AREA"
         env:
           AREA: ${{ matrix.area }}

@@ -15,6 +15,8 @@ kube_lacks() {
 	elif [ ! -x bin/kube ]; then
 		echo "bin/kube is missing: run make bin/kube" >&2
 		return 1
+	elif ! command -v micromamba >/dev/null; then
+		echo "needs micromamba"
 	elif ! report=$(bin/kube doctor 2>&1); then
 		echo "$report" | sed 's/^kube: //' | paste -s -d ';' -
 	fi

@@ -130,7 +130,7 @@ func runNode(t *testing.T, dir string, _ []mergeCase) string {
 // runHelm puts each set under its own name in one chart. The set's file in Beside gives the chart's defaults,
 // and the sources or the render are passed with --values.
 func runHelm(t *testing.T, dir string, cases []mergeCase) (verdicts string) {
-	helm := tier.Program(t, cmp.Or(os.Getenv("HELM"), "helm"), "or its path in HELM; bin/kube build helm builds it")
+	helm := tier.Program(t, cmp.Or(os.Getenv("HELM"), "helm"), "or its path in HELM; conda-forge: kubernetes-helm")
 	lineStart := regexp.MustCompile(`(?m)^`)
 	names := []string{"values.yaml", "render.yaml", "1.yaml", "2.yaml", "3.yaml"}
 	texts := make([]strings.Builder, len(names))

@@ -169,18 +169,23 @@ func TestImageNames(t *testing.T) {
 	}
 }
 
-func TestParseImported(t *testing.T) {
-	const out = "docker.io/team/app:2 \tsaved\t\n" +
-		"docker.io/library/my app:v1 0 rc1      \tsaved\t\n" +
-		"docker.io/library/an image with a name t\tsaved\t\n" +
-		"application/vnd.docker.distribution.manifest.v2+json sha256:abd1\n" +
-		"Importing\telapsed: 0.1 s\ttotal:   0.0 B\t(0.0 B/s)\t\n"
-	want := []string{
-		ctrDisplayName("docker.io/team/app:2"),
-		ctrDisplayName("docker.io/library/my-app:v1-0-rc1"),
-		ctrDisplayName("docker.io/library/an-image-with-a-name-that-is-long:1"),
+func TestCheckArchiveWantsTheNamedImage(t *testing.T) {
+	dir := t.TempDir()
+	archive, file := filepath.Join(dir, "image.tar"), filepath.Join(dir, "ld-linux.so")
+	if err := os.WriteFile(file, []byte("text"), 0o600); err != nil {
+		t.Fatal(err)
 	}
-	if got := parseImported(out); !slices.Equal(got, want) {
-		t.Errorf("names %q, want %q", got, want)
+	if err := (image{name: "my-app:1", files: []imageFile{{file, "/ld-linux.so"}}}).writeFile(archive); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]bool{
+		"my-app:1": true, "docker.io/library/my-app:1": true, "my-app:2": false, "localhost/my-app:1": false,
+	} {
+		if err := checkArchive(archive, name); (err == nil) != want {
+			t.Errorf("checkArchive(%q) = %v, want it accepted: %v", name, err, want)
+		}
+	}
+	if err := checkArchive(file, "my-app:1"); err == nil {
+		t.Error("checkArchive accepts a file that is no archive")
 	}
 }

@@ -44,30 +44,24 @@ func checkRoot() error {
 func checkPrograms() error {
 	var errs []error
 	for _, needed := range []struct{ program, packaged string }{
+		{"containerd", "containerd"},
+		{"runc", "runc"},
 		{"ip", "iproute2"},
 		{"nft", "nftables"}, // for kube-proxy
 		{"mount", "mount"},  // for the kubelet
 		{"umount", "mount"},
 	} {
-		if _, err := exec.LookPath(needed.program); err != nil {
-			errs = append(errs, missingProgramError(needed.program, needed.packaged))
-		}
-	}
-	if _, err := findRunc(); err != nil {
+		_, err := findProgram(needed.program, needed.packaged)
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }
 
-func missingProgramError(program, packaged string) error {
-	return fmt.Errorf("%s is missing; apt-get install %s", program, packaged)
-}
-
-// findRunc returns the path of the OCI runtime.
-func findRunc() (string, error) {
-	found, err := exec.LookPath("runc")
+// findProgram returns the absolute path of a program in the PATH. Its error names the program's Debian package.
+func findProgram(program, packaged string) (string, error) {
+	found, err := exec.LookPath(program)
 	if err != nil {
-		return "", missingProgramError("runc", "runc")
+		return "", fmt.Errorf("%s is missing; apt-get install %s", program, packaged)
 	}
 	return filepath.Abs(found)
 }

@@ -38,8 +38,9 @@ var namePattern = regexp.MustCompile(`^[a-z][a-z0-9]{0,7}$`)
 // settings holds the options of `up`. Later commands read them from the cluster's state file.
 type settings struct {
 	Nodes      int           `json:"nodes"`      // how many nodes, numbered from 1
-	Bin        string        `json:"bin"`        // directory of the built programs
-	Programs   string        `json:"programs"`   // optional directory whose Kubernetes replaces the built one
+	Bin        string        `json:"bin"`        // directory of the installed programs
+	Programs   string        `json:"programs"`   // optional directory whose Kubernetes replaces the packaged one
+	Containerd string        `json:"containerd"` // path of containerd, whose folder also has ctr and the shim
 	Runc       string        `json:"runc"`       // path of the OCI runtime
 	EvictAfter time.Duration `json:"evictAfter"` // how long a pod tolerates a lost node
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -36,7 +35,7 @@ func newRootCommand() *cobra.Command {
 		"name of the cluster; clusters of different names run side by side")
 	// The subcommands get a pointer to name, because the flag is parsed only later.
 	root.AddCommand(
-		buildCommand(), upCommand(&name), downCommand(&name), doctorCommand(), envCommand(&name),
+		installCommand(), upCommand(&name), downCommand(&name), doctorCommand(), envCommand(&name),
 		execCommand(&name), loadCommand(&name), imageCommand(&name),
 		nodeCommand(&name, "cut N", "Pull a node's network cable", node.cut),
 		nodeCommand(&name, "heal N", "Plug a node's network cable in again", node.heal),
@@ -54,23 +53,17 @@ func newRootCommand() *cobra.Command {
 	return root
 }
 
-func buildCommand() *cobra.Command {
+func installCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "build [COMPONENT...]",
-		Short: "Build the programs of a cluster, those that are missing or out of date",
-		Long: "Build the programs of a cluster, those that are missing or out of date.\nComponents: " +
-			strings.Join(componentNames(), ", ") + " (default: all).",
-		ValidArgs: componentNames(),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		Use:   "install",
+		Short: "Install the programs of a cluster from conda-forge, unless the cache has them",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			cache, err := findCache()
 			if err != nil {
 				return err
 			}
-			wanted, err := cache.componentsToBuild(args, os.Getenv(assetVariable))
-			if err != nil {
-				return err
-			}
-			return cache.build(cmd.Context(), wanted)
+			return cache.install(cmd.Context(), condaPackages)
 		},
 	}
 }
@@ -101,7 +94,7 @@ func upCommand(name *string) *cobra.Command {
 	return cmd
 }
 
-// complete validates the options, checks the host, builds missing programs, and sets Bin and Runc.
+// complete validates the options, checks the host, installs missing programs, and sets the programs' paths.
 func (s *settings) complete(ctx context.Context) error {
 	if s.Nodes < 1 || s.Nodes > maxNodes {
 		return fmt.Errorf("--nodes %d: want 1 to %d", s.Nodes, maxNodes)
@@ -119,11 +112,14 @@ func (s *settings) complete(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := cache.build(ctx, s.neededComponents()); err != nil {
+	if err := cache.install(ctx, condaPackages); err != nil {
 		return err
 	}
 	s.Bin = cache.bin()
-	s.Runc, err = findRunc()
+	if s.Containerd, err = findProgram("containerd", "containerd"); err != nil {
+		return err
+	}
+	s.Runc, err = findProgram("runc", "runc")
 	return err
 }
 

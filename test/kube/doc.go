@@ -1,5 +1,5 @@
 // Command kube runs a real multi-node Kubernetes on one Linux machine. It needs root but no
-// container engine, and builds its programs from pinned Go modules.
+// container engine, and takes its programs from conda-forge and Debian.
 //
 // Each node is a network namespace and a mount namespace with its own containerd, kubelet and
 // kube-proxy. Another network namespace holds the control plane (etcd, API server, controller manager,

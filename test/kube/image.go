@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
 // Archives of the images that every node has from the start, in the cluster's folder "images".
@@ -56,7 +59,7 @@ func (c *cluster) buildAndLoad(ctx context.Context, i image) error {
 	return c.load(ctx, i.name, file.Name())
 }
 
-// load imports an archive into all nodes, and checks that it contained the named image. It replaces an image of
+// load checks that an archive contains the named image, and imports it into all nodes. It replaces an image of
 // the same name, but running pods keep their old image.
 func (c *cluster) load(ctx context.Context, name, archive string) error {
 	if !hasTag(name) {
@@ -66,7 +69,7 @@ func (c *cluster) load(ctx context.Context, name, archive string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(archive); err != nil {
+	if err := checkArchive(archive, name); err != nil {
 		return err
 	}
 	for _, n := range c.nodes() { // Check all nodes first, to avoid a partial import.
@@ -74,21 +77,30 @@ func (c *cluster) load(ctx context.Context, name, archive string) error {
 			return fmt.Errorf("%s is powered off; an image must reach all nodes", n.hostname())
 		}
 	}
-	imported := make([][]string, c.Nodes)
 	errs := make([]error, c.Nodes)
 	var imports sync.WaitGroup
 	for i, n := range c.nodes() {
-		imports.Go(func() { imported[i], errs[i] = n.importImage(ctx, archive) })
+		imports.Go(func() { errs[i] = n.importImage(ctx, archive) })
 	}
 	imports.Wait()
-	if err := errors.Join(errs...); err != nil {
-		return err
+	return errors.Join(errs...)
+}
+
+// checkArchive checks that an archive contains the named image. Otherwise pods would run an older image of that
+// name. It reads the archive, because the output of ctr differs between containerd's versions.
+func checkArchive(archive, name string) error {
+	manifest, err := tarball.LoadManifest(func() (io.ReadCloser, error) { return os.Open(archive) })
+	if err != nil {
+		return fmt.Errorf("%s: want an archive as `docker save` writes it: %w", archive, err)
 	}
-	// On a busy machine, ctr can exit before it prints the name. One node's report is enough.
-	importedNames := slices.Compact(slices.Concat(imported...))
-	want := ctrDisplayName(fullName(name))
-	if !slices.Contains(importedNames, want) {
-		return fmt.Errorf("%s does not hold %s, but %q", archive, fullName(name), importedNames)
+	var names []string
+	for _, image := range manifest {
+		for _, tag := range image.RepoTags {
+			names = append(names, fullName(tag))
+		}
+	}
+	if !slices.Contains(names, fullName(name)) {
+		return fmt.Errorf("%s does not hold %s, but %q", archive, fullName(name), names)
 	}
 	return nil
 }

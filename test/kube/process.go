@@ -173,15 +173,12 @@ func (c *cluster) userEnv() map[string]string {
 	}
 }
 
-// ctr runs containerd's client on a node and returns what it prints.
-func (n node) ctr(ctx context.Context, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, filepath.Join(n.cluster.Bin, "ctr"),
+// ctr runs containerd's client on a node.
+func (n node) ctr(ctx context.Context, args ...string) error {
+	cmd := exec.CommandContext(ctx, n.cluster.program("ctr"),
 		append([]string{"--address", n.containerdSocket(), "--namespace", "k8s.io"}, args...)...)
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("ctr %s on %s: %w: %s", args[0], n.hostname(), err, stderr.String())
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("ctr %s on %s: %w: %s", args[0], n.hostname(), err, out)
 	}
-	return string(out), nil
+	return nil
 }

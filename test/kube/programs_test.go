@@ -8,7 +8,7 @@ import (
 )
 
 func TestGivenProgramsReplaceOnlyKubernetes(t *testing.T) {
-	s := settings{Bin: "/built", Programs: t.TempDir()}
+	s := settings{Bin: "/cache", Containerd: "/usr/bin/containerd", Programs: t.TempDir()}
 	for _, name := range kubernetesPrograms {
 		if err := s.resolvePrograms(); err == nil || !strings.Contains(err.Error(), "lacks "+name) {
 			t.Errorf("resolvePrograms() = %v, want an error that names %s", err, name)
@@ -20,12 +20,11 @@ func TestGivenProgramsReplaceOnlyKubernetes(t *testing.T) {
 	if err := s.resolvePrograms(); err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[string]string{"kubelet": s.Programs + "/kubelet", "etcd": "/built/etcd"} {
+	for name, want := range map[string]string{
+		"kubelet": s.Programs + "/kubelet", "etcd": "/cache/etcd", "ctr": "/usr/bin/ctr",
+	} {
 		if got := s.program(name); got != want {
 			t.Errorf("program(%q) = %s, want %s", name, got, want)
 		}
-	}
-	if got, want := len(s.neededComponents()), len(components())-2; got != want {
-		t.Errorf("neededComponents() has %d components, want %d: all but hyperkube and kubectl", got, want)
 	}
 }

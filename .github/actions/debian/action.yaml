@@ -1,5 +1,5 @@
 name: Prepare a Debian container
-description: Lets root use the checkout, and restores the caches of Go, the releases and Kubernetes.
+description: Lets root use the checkout, installs micromamba, and restores the caches of Go, the releases and Kubernetes.
 
 inputs:
   cache:
@@ -11,6 +11,10 @@ runs:
   steps:
     - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       shell: bash
+    # The Makefile and test/kube take their pinned programs from conda-forge.
+    - uses: mamba-org/setup-micromamba@v3
+      with:
+        init-shell: none
     - uses: actions/cache@v5
       with:
         path: |
@@ -18,7 +22,7 @@ runs:
           ~/.cache/go-build
           ~/.cache/conclave
           ~/.cache/conclave-kube
-        key: debian-${{ inputs.cache }}-${{ hashFiles('**/go.sum', 'test/compat/release/release.go') }}
+        key: debian-${{ inputs.cache }}-${{ hashFiles('**/go.sum', 'test/compat/release/release.go', 'test/kube/install.go') }}
         restore-keys: |
           debian-${{ inputs.cache }}-
           debian-

@@ -64,7 +64,7 @@ func runReader(t *testing.T, program string, args ...string) []byte {
 	if err != nil {
 		cache, _ := os.UserCacheDir() // The test Kubernetes has a kubectl.
 		path, err = exec.LookPath(filepath.Join(cmp.Or(os.Getenv("CONCLAVE_KUBE_CACHE"),
-			filepath.Join(cache, "conclave-kube")), "bin", program))
+			filepath.Join(cache, "conclave-kube")), "packages", "bin", program))
 	}
 	if err != nil {
 		tier.Missing(t, "needs %s in the PATH", program)

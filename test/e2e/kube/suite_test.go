@@ -101,8 +101,8 @@ func newSuite(t *testing.T) *suite {
 	if os.Getenv("KUBECONFIG") == "" || s.image == "" {
 		tier.Missing(t, "needs KUBECONFIG and %s; test/e2e/kube.sh provides them", variableImage)
 	}
-	tier.Program(t, "kubectl", "bin/kube build kubectl")
-	tier.Program(t, "helm", "bin/kube build helm")
+	tier.Program(t, "kubectl", "conda-forge: kubernetes-client")
+	tier.Program(t, "helm", "conda-forge: kubernetes-helm")
 	if _, _, err := splitImage(s.image); err != nil {
 		t.Fatalf("%s: %v", variableImage, err)
 	}

@@ -1,4 +1,4 @@
-module github.com/conclave-dev/conclave/test/kube/components/hyperkube
+module github.com/conclave-dev/conclave/test/kube/newest
 
 go 1.26.0
 

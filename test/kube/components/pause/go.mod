@@ -1,3 +1,0 @@
-module github.com/conclave-dev/conclave/test/kube/components/pause
-
-go 1.26

@@ -64,9 +64,15 @@ vet-darwin: bin/vet
 	GOOS=darwin GOARCH=arm64 bin/vet ./...
 bin/vet: FORCE
 	go -C tools build -o ../$@ ./vet
-lint:
-	$(TOOL) golangci-lint run --allow-parallel-runners
-	go -C tools tool golangci-lint run --allow-parallel-runners
+# The linter comes from conda-forge if micromamba is installed, and otherwise from the PATH.
+LINTER_VERSION := 2.12.2
+LINTER_TOOLS   := $(if $(shell command -v micromamba 2>/dev/null),bin/golangci-lint-$(LINTER_VERSION))
+LINT           := $(if $(LINTER_TOOLS),$(CURDIR)/$(LINTER_TOOLS)/bin/)golangci-lint run --allow-parallel-runners
+bin/golangci-lint-$(LINTER_VERSION):
+	$(call conda-install,golangci-lint=$(LINTER_VERSION))
+lint: $(LINTER_TOOLS)
+	$(LINT)
+	cd tools && $(LINT)
 arch:
 	go test ./test/arch
 # govulncheck is pinned here, so that it doesn't change the versions in tools/go.mod. It needs the network.

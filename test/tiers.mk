@@ -40,7 +40,7 @@ packages-except = $(filter-out $(call list-packages,$(1)),$(call list-packages,.
 
 # The tiers.
 
-# The linters take minutes to build, so make test leaves them to make check and make ci.
+# The linters take minutes and need more than Go, so make test leaves them to make check and make ci.
 LINTERS := lint vet-darwin tidy-check fresh console-lint examples-lint
 
 .PHONY: test ci test-long release-check areas
@@ -70,9 +70,9 @@ release-check: bin/runner ## run every test in its full form, strictly (many hou
 # make quick compares the work tree with this commit.
 BASE ?= HEAD
 .PHONY: quick check
-quick: fmt-check bin/runner ## lint the packages that differ from BASE=HEAD, and run their short tests and their importers'
+quick: fmt-check bin/runner $(LINTER_TOOLS) ## lint the packages that differ from BASE=HEAD, and run their short tests and their importers'
 	@changed=$$(tools/changed.sh '$(BASE)') && tested=$$(tools/changed.sh '$(BASE)' importers) && set -x \
-		&& { test -z "$$changed" || $(TOOL) golangci-lint run --allow-parallel-runners $$changed; } \
+		&& { test -z "$$changed" || $(LINT) $$changed; } \
 		&& CONCLAVE_TIER=short bin/runner test -vet=off -short -- ./test/arch $$tested
 check: bin/runner ## run all linters, check the generated files, and run the short tests except those of processes
 	@$(PHASES) fmt-check $(LINTERS) unit

@@ -28,11 +28,7 @@ jobs:
       - uses: actions/setup-go@v7
         with:
           go-version: ${{ matrix.go }}
-          cache-dependency-path: |
-            go.sum
-            tools/go.sum
       - run: STRICT=1 make test
-      - run: make lint
 
   # .ci/run installs Debian packages and runs STRICT=1 make ci.
   ci:

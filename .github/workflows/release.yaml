@@ -29,6 +29,10 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache: false # A release takes nothing from other runs.
+      # The Makefile takes the linter from conda-forge.
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
       - run: STRICT=1 make test lint fresh
 
   # A maintainer adds the changelog's text to the draft release, and publishes it.

@@ -23,7 +23,8 @@ ARG TARGETOS TARGETARCH VERSION=dev
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
     for program in node operator conclave; do \
       CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
-        go build -trimpath -ldflags "-s -w -X main.version=$VERSION" -o /out/$program ./cmd/$program || exit 1; \
+        go build -trimpath -gcflags=all=-dwarf=false -ldflags "-s -w -X main.version=$VERSION" \
+          -o /out/$program ./cmd/$program || exit 1; \
     done
 
 FROM scratch AS image

@@ -5,9 +5,11 @@ TOOL    := go tool -modfile=tools/go.mod
 LINK     = -ldflags '-s -w -X main.version=$(VERSION)'
 GOFMT    = $(shell go env GOROOT)/bin/gofmt
 
-# Programs, tests and linters use the same build settings, so they share the build cache.
+# Programs, tests and linters use the same build settings, so they share the build cache. The linker drops all
+# debug data from programs and tests, so the compiler needn't spend time on it.
+BUILD_FLAGS        := -trimpath -gcflags=all=-dwarf=false
 export CGO_ENABLED := 0
-export GOFLAGS     := -trimpath $(filter-out -trimpath,$(shell go env GOFLAGS))
+export GOFLAGS     := $(BUILD_FLAGS) $(filter-out $(BUILD_FLAGS),$(shell go env GOFLAGS))
 
 # Each `command -v` has a redirection, because GNU make 4.2 would otherwise look for a program named "command".
 
@@ -40,7 +42,7 @@ bin/imagetool: FORCE
 	GOOS= GOARCH= go -C tools build -o ../$@ ./image
 # The image's digest must depend only on the source, VERSION and the version of Go, so this ignores the user's settings.
 bin/linux-%: FORCE
-	GOOS=linux GOARCH=$* GOAMD64=v1 GOARM64=v8.0 GOEXPERIMENT= GOFIPS140=off GOFLAGS='-trimpath -buildvcs=false' \
+	GOOS=linux GOARCH=$* GOAMD64=v1 GOARM64=v8.0 GOEXPERIMENT= GOFIPS140=off GOFLAGS='$(BUILD_FLAGS) -buildvcs=false' \
 		go build $(LINK) -o $@/ ./cmd/node ./cmd/operator ./cmd/conclave
 image: build bin/imagetool bin/linux-$(ARCH) ## build the container image into bin/conclave.tar; IMAGE=NAME:TAG ARCH=arm64
 	bin/imagetool save '$(VERSION)' '$(TAGGED)' bin/conclave.tar bin/linux-$(ARCH)

@@ -85,6 +85,8 @@ load_images() {
 prepare_make_rows() {
 	is_selected "follow the README" || is_selected "deploy from a private registry" ||
 		is_selected "publish, verify and install a release" || return 0
+	# No test runs the other architecture's image, and building it compiles everything again.
+	if [ "${CONCLAVE_TIER:-}" = ci ]; then export ARCHS="${ARCHS:-$(go env GOARCH)}"; fi
 	make --silent bin/imagetool $(printf 'bin/linux-%s ' ${ARCHS:-amd64 arm64})
 	export PATH="$root/bin/signing-tools/bin:$PATH"
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strings"
 	"syscall"
 	"testing"
@@ -112,7 +113,12 @@ func TestAgentSupervisesAServerUnderAStartScript(t *testing.T) {
 		trap 'sleep 0.3; echo closed $V >> $DIR/events; exit' TERM
 		echo started $V >> $DIR/events
 		for i in $(seq 1200); do sleep 0.1; done`)
+	// Under nohup, the script would inherit an ignored SIGHUP, which a shell can't trap. A child doesn't inherit a
+	// handler, so it gets the default.
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
 	a.start()
+	signal.Stop(hangups)
 	a.awaitFile("events", "started 1\n")
 	a.signal(syscall.SIGHUP)
 	a.awaitFile("events", "started 1\nscript HUP\n")

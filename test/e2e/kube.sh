@@ -20,8 +20,8 @@ cd "$(dirname "$0")/../.."
 root=$PWD
 
 # The rows that upgrade start from this release. test/compat/release names it too.
-release=0.12.0
-release_commit=801d97fe8aeda840fa199e8fae03259f277c34d7
+release=0.13.0
+release_commit=ceae3f7cc22167cb57cfb1db9abe560a3591484b
 cache=${CONCLAVE_KUBE_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/conclave-kube}
 release_cache=$cache/releases
 # The row "compare with Reloader" runs this version.

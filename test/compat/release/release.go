@@ -35,7 +35,7 @@ var All = []Release{
 	{"0.10.0", "39d7f3fe39f4df9da9c45395b1d70a65e8cd7b33", 9},
 	{"0.11.0", "41ff4234dfc8971c240e8265de212ba6849db9d8", 9},
 	{"0.12.0", "801d97fe8aeda840fa199e8fae03259f277c34d7", 9},
-	{"0.13.0", "72cfda0faee6f9f8a77e404844a230025c46a3e8", 9},
+	{"0.13.0", "ceae3f7cc22167cb57cfb1db9abe560a3591484b", 9},
 }
 
 // Last returns the newest release.
@@ -44,12 +44,22 @@ func Last() Release {
 }
 
 // upgradeBase is the version before the work tree's version. test/e2e/kube.sh names it too.
-const upgradeBase = "0.12.0"
+const upgradeBase = "0.13.0"
 
 // UpgradeBase returns the release that the tests of upgrades and mixed versions start from. Until the work on the
 // next version begins, it is the one before Last, because an upgrade from Last would change no program.
 func UpgradeBase() Release {
-	return All[slices.IndexFunc(All, func(r Release) bool { return r.Version == upgradeBase })]
+	return byVersion(upgradeBase)
+}
+
+// LastWithoutRaise returns the last release that leaves an older store at its feature level. Later ones raise such a
+// store when they start, so only this one can fill it for the tests of that raise.
+func LastWithoutRaise() Release {
+	return byVersion("0.12.0")
+}
+
+func byVersion(version string) Release {
+	return All[slices.IndexFunc(All, func(r Release) bool { return r.Version == version })]
 }
 
 // Source extracts the released source into a temporary directory and returns it.

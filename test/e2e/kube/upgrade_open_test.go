@@ -14,24 +14,23 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// upgradeOpenClusters takes three clusters that name no access mode through the upgrade and back, under writes and
-// deliveries. Two of them are at feature level 5, and one of those has a pinned image.
+// upgradeOpenClusters takes two clusters that name no access mode through the upgrade and back, under writes and
+// deliveries. One has a pinned image. They start from the backup of an open store, because a new store is closed.
 func (s *suite) upgradeOpenClusters(t *testing.T) {
-	const low, pinned = "low", "pinned"
-	names := []string{sampleCluster, low, pinned}
+	const pinned = "pinned"
+	names := []string{sampleCluster, pinned}
 	u := s.prepareRelease(t)
 	u.helm("install", release, u.chart)
 	u.storeLevel5Backup()
-	u.applyAll(smallCluster(sampleCluster, "replicas: 3"),
-		smallCluster(low, "replicas: 3, "+fromLevel5Backup),
+	u.applyAll(smallCluster(sampleCluster, "replicas: 3, "+fromLevel5Backup),
 		smallCluster(pinned, "replicas: 3, image: {reference: "+u.oldImage()+"}, "+fromLevel5Backup),
-		smallCluster("plain", "replicas: 1, tls: {mode: Disabled}, storage: {retention: {whenDeleted: Delete}}"))
+		smallCluster("plain",
+			"replicas: 1, tls: {mode: Disabled}, storage: {retention: {whenDeleted: Delete}}, "+fromLevel5Backup))
 	var loads []*clusterLoad
 	for _, name := range names {
-		u.awaitImage(name, u.oldImage(), v1.ReasonAllGood)
+		u.awaitImage(name, u.oldImage(), v1.ReasonAccessUndeclared)
 		loads = append(loads, u.startLoad(name))
 	}
-	u.awaitLevel(5, low, pinned)
 	for _, load := range loads {
 		load.awaitProgress("asked")
 	}
@@ -40,7 +39,6 @@ func (s *suite) upgradeOpenClusters(t *testing.T) {
 	began := time.Now()
 	u.upgradeOperator()
 	u.awaitImage(sampleCluster, u.image, v1.ReasonAccessUndeclared)
-	u.awaitImage(low, u.image, v1.ReasonAccessUndeclared)
 	u.awaitImage(pinned, u.oldImage(), v1.ReasonAccessUndeclared)
 	s.recordReadyTime("helm upgrade -> open clusters upgraded", began)
 	total := *s.current
@@ -57,7 +55,7 @@ func (s *suite) upgradeOpenClusters(t *testing.T) {
 
 	u.rollBackOperator()
 	for _, name := range names {
-		u.awaitImage(name, u.oldImage(), v1.ReasonAllGood)
+		u.awaitImage(name, u.oldImage(), v1.ReasonAccessUndeclared)
 	}
 	if got := u.snapshot(pinned); got.pods != before.pods {
 		t.Errorf("the pinned members changed from\n%s\nto\n%s", before.pods, got.pods)

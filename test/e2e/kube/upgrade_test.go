@@ -31,7 +31,7 @@ var upgradeRows = []row{{
 }, {
 	name: "upgrade open clusters from the last release", tier: tier.Release, needs: aWriter | nodeControl,
 	run:      (*suite).upgradeOpenClusters,
-	expected: "Stores at level 5 are raised, also with a pinned image. All stay open, say so, and can go back. No read, write or delivery fails.",
+	expected: "They stay open, say so, and can go back, also with a pinned image. No read, write or delivery fails.",
 }}
 
 // runnerPod runs a program under the agent of a release. The program prints a line at each start.

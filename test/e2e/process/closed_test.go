@@ -32,7 +32,7 @@ func TestOpenClusterWithoutTLSUpgradesAndGoesBack(t *testing.T) {
 	}
 	c := newExposedCluster(t, newNetwork(t, 3), tokenFile(t)...)
 	c.startReleasedAt(t, compat.UpgradeBase().Level)
-	c.upgradeAndDowngrade(t)
+	c.upgradeAndDowngrade(t, compat.UpgradeBase())
 	c.expectOpen()
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/feature"
+	compat "github.com/conclave-dev/conclave/test/compat/release"
 	"github.com/conclave-dev/conclave/test/harness/oldstore"
 	"github.com/conclave-dev/conclave/test/tier"
 )
@@ -24,15 +25,22 @@ func (c *cluster) formAt(level uint64) {
 	oldstore.Write(c.t, members, level)
 }
 
-// startReleasedAt starts the latest release on all nodes, with a store of a feature level.
+// releaseAt returns the latest release that serves a store of a feature level without raising it.
+func releaseAt(level uint64) compat.Release {
+	if level < feature.MinLevel {
+		return compat.LastWithoutRaise()
+	}
+	return compat.UpgradeBase()
+}
+
+// startReleasedAt starts releaseAt(level) on all nodes, with an open store of that level. The store exists before the
+// start, because a new one would be closed, and would need TLS, if the nodes listen beyond loopback.
 func (c *cluster) startReleasedAt(t *testing.T, level uint64) {
 	t.Helper()
 	for _, n := range c.nodes {
-		n.program = releasedNode(t)
+		n.program = releaseAt(level).Program(t, "node")
 	}
-	if level < feature.MinLevel {
-		c.formAt(level)
-	}
+	c.formAt(level)
 	c.start()
 	c.awaitReady()
 	c.awaitPut(c.nodes[0], "kept", "value")

@@ -22,14 +22,14 @@ func TestRollingUpgradeAndDowngradeLoseNothing(t *testing.T) {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
 			c := newCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "200")...)
 			c.startReleasedAt(t, level)
-			c.upgradeAndDowngrade(t)
+			c.upgradeAndDowngrade(t, releaseAt(level))
 		})
 	}
 }
 
-// upgradeAndDowngrade takes a cluster of the latest release to this version and back, member by member and under load.
-func (c *cluster) upgradeAndDowngrade(t *testing.T) {
-	released, current := releasedNode(t), nodeBinary(t)
+// upgradeAndDowngrade takes a cluster of a release to this version and back, member by member and under load.
+func (c *cluster) upgradeAndDowngrade(t *testing.T, from compat.Release) {
+	released, current := from.Program(t, "node"), nodeBinary(t)
 	l := startLoad(t, c, requestTimeout)
 	var served int64
 	for _, program := range []string{current, released} {
@@ -43,7 +43,7 @@ func (c *cluster) upgradeAndDowngrade(t *testing.T) {
 			n.start()
 			n.awaitReady()
 			status, err := n.status()
-			if err != nil || (status.Version == compat.UpgradeBase().Version) != (program == released) {
+			if err != nil || (status.Version == from.Version) != (program == released) {
 				t.Fatalf("node %s should run %s: status %+v, error %v", n.name, program, status, err)
 			}
 			n.expectLevel(feature.MinLevel)

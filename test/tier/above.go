@@ -14,6 +14,15 @@ func AboveShort(t testing.TB) {
 	}
 }
 
+// ShortSize picks a test parameter, such as a number of seeds. It returns short in the short tier, and otherwise
+// usual. The long tier runs each short test again, and so with its usual size.
+func ShortSize[T any](short, usual T) T {
+	if isShort(Name(os.Getenv(Variable)), testing.Short()) {
+		return short
+	}
+	return usual
+}
+
 // isShort reports whether a run includes only the short tier.
 // The run's name is empty for a plain go test, where -short decides.
 func isShort(run Name, short bool) bool {

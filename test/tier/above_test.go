@@ -19,3 +19,12 @@ func TestOnlyTheShortTierIsShort(t *testing.T) {
 		}
 	}
 }
+
+func TestShortSizeIsOnlyForTheShortTier(t *testing.T) {
+	for run, want := range map[Name]int{NameShort: 1, NameCI: 2, NameLong: 2, NameRelease: 2} {
+		t.Setenv(Variable, string(run))
+		if got := ShortSize(1, 2); got != want {
+			t.Errorf("in the tier %s, ShortSize(1, 2) = %d, want %d", run, got, want)
+		}
+	}
+}

@@ -22,6 +22,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/format/exchange"
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // newTestClient returns a client for a node.
@@ -209,9 +210,11 @@ func newPutProxy(t *testing.T, node string, put func() (answered bool)) string {
 // threeLines are three entries to import.
 const threeLines = `{"key":"a","text":"1"}` + "\n" + `{"key":"b","text":"2"}` + "\n" + `{"key":"c","text":"3"}` + "\n"
 
-// threeBatches are three entries of which no two fit one batch, and which exceed a transaction's body.
+// threeBatches are three entries of which no two fit one batch, and which exceed a transaction. In the short tier
+// they exceed its limit for values. Otherwise their escapes exceed its body, which takes twice as much JSON.
 func threeBatches() string {
-	return strings.ReplaceAll(threeLines, `"text":"`, `"text":"`+strings.Repeat(`\u0001`, 500<<10))
+	padding := tier.ShortSize(strings.Repeat("x", command.TxnValueBytesMax/3), strings.Repeat(`\u0001`, 500<<10))
+	return strings.ReplaceAll(threeLines, `"text":"`, `"text":"`+padding)
 }
 
 func TestImportSurvivesLostResponses(t *testing.T) {

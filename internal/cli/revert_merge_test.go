@@ -125,7 +125,7 @@ func TestARevertChangesExactlyItsFieldsOrIsRefused(t *testing.T) {
 	c, err := client.New(client.Options{Endpoints: []string{g.server.URL}})
 	g.check(err)
 	defer c.Close()
-	rounds := tier.Size(250, 2500)
+	rounds := tier.ShortSize(70, tier.Size(250, 2500))
 	ordinary, refused, sameBytes := 0, 0, 0
 	for round := range rounds {
 		random := rand.New(rand.NewPCG(1, uint64(round)))

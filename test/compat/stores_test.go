@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -33,6 +34,17 @@ type recording struct {
 	Exchanges []exchange
 }
 
+// featureLevel returns the level in the recorded settings, or 0 if the recording has none.
+func (r recording) featureLevel() int {
+	for _, e := range r.Exchanges {
+		if e.Request.Path == "/v1/settings" {
+			level, _ := object(e.Answer.Document)["featureLevel"].(float64)
+			return int(level)
+		}
+	}
+	return 0
+}
+
 type exchange struct {
 	Request request
 	Answer  stableResponse
@@ -51,8 +63,16 @@ func TestRecordedStoresOpenWhole(t *testing.T) {
 		t.Fatalf("%s has the fixtures %q: %v", storesDir, fixtures, err)
 	}
 	runFixtures(t, fixtures, tier.CI, func(t *testing.T, fixture string) {
+		// Each fixture takes three starts of a node, so the short tier opens one shape. A new recording opens all.
+		if recorded.name == "" && !strings.HasSuffix(fixture, "-killed.zip") {
+			tier.CI(t)
+		}
 		dir, want := unpack(t, fixture)
-		n := openWithoutRaise(t, dir)
+		openAsRecorded := openStore
+		if want.featureLevel() < feature.MinLevel { // Only such a store is worth the build of a second program.
+			openAsRecorded = openWithoutRaise
+		}
+		n := openAsRecorded(t, dir)
 		if want.Purged != "" {
 			n.awaitRewrite(want.Purged)
 		}
@@ -69,7 +89,7 @@ func TestRecordedStoresOpenWhole(t *testing.T) {
 
 		n.snapshot()
 		n.stop(syscall.SIGTERM)
-		n = openWithoutRaise(t, dir)
+		n = openAsRecorded(t, dir)
 		for _, difference := range n.replay(want.Exchanges) {
 			t.Error("after a new snapshot and a restart:", difference)
 		}

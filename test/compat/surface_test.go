@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // facts describes a public surface. It maps each item that users may depend on, such as a flag, to its value,
@@ -95,6 +97,12 @@ func TestReleasedSurfaceIsKept(t *testing.T) {
 		"crd-configexport":  crdFacts("configexports"),
 		"crd-configchannel": crdFacts("configchannels"), "chart": chartFacts, "metrics": metricFacts,
 	} {
-		hold(name, func(t *testing.T, _ facts) facts { return read(t, root) })
+		hold(name, func(t *testing.T, _ facts) facts {
+			// These two link the operator and start hundreds of processes. A recording must list every part.
+			if (name == "commands" || name == "exit-codes") && recorded.name == "" {
+				tier.CI(t)
+			}
+			return read(t, root)
+		})
 	}
 }

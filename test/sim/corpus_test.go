@@ -26,9 +26,16 @@ var pastBugs = []uint64{
 // corpusSeeds is how many further seeds run, starting at 1.
 const corpusSeeds = 150
 
+// TestFirstSeedsKeepEveryPromise is the short form of TestCorpusKeepsEveryPromise.
+func TestFirstSeedsKeepEveryPromise(t *testing.T) {
+	const firstSeeds = 12
+	reportFailures(t, runSeeds(func(i int) (uint64, bool) { return uint64(i) + 1, i < firstSeeds }, false))
+}
+
 // TestCorpusKeepsEveryPromise runs a fixed list of seeds. It also requires every counted event to occur in some
 // run, because an event that never occurs isn't tested.
 func TestCorpusKeepsEveryPromise(t *testing.T) {
+	tier.CI(t)
 	sum := runSeeds(func(i int) (uint64, bool) {
 		if i < len(pastBugs) {
 			return pastBugs[i], true

@@ -60,18 +60,26 @@ func TestEveryPatchIsListed(t *testing.T) {
 	}
 }
 
-// TestEveryPatchFitsAndCompiles type-checks what each patch makes of its packages.
+// TestEveryPatchFitsAndCompiles type-checks what each patch makes of its packages. The short tier applies every patch,
+// but type-checks only some.
 func TestEveryPatchFitsAndCompiles(t *testing.T) {
 	bugs, _ := list(t)
 	compiled := compiledPackages(t)
-	for _, bug := range bugs {
+	// One importer serves all patches, so that it decodes each imported package once.
+	open := func(name string) (io.ReadCloser, error) { return os.Open(compiled[name]) }
+	imports := importer.ForCompiler(token.NewFileSet(), "gc", open)
+	stride := tier.ShortSize(6, 1)
+	for i, bug := range bugs {
 		changed, err := bug.patch.apply(root)
 		if err != nil {
 			t.Errorf("%s doesn't fit any more: %v", bug.Name, err)
 			continue
 		}
+		if i%stride != 0 {
+			continue
+		}
 		for _, dir := range directories(changed) {
-			if err := typeCheck(dir, changed, compiled); err != nil {
+			if err := typeCheck(dir, changed, imports); err != nil {
 				t.Errorf("%s doesn't compile: %v", bug.Name, err)
 			}
 		}
@@ -106,7 +114,7 @@ func directories(changed map[string]string) []string {
 }
 
 // typeCheck checks the package in dir with the changed files in place of its own.
-func typeCheck(dir string, changed, compiled map[string]string) error {
+func typeCheck(dir string, changed map[string]string, imports types.Importer) error {
 	names, err := filepath.Glob(filepath.Join(root, dir, "*.go"))
 	if err != nil {
 		return err
@@ -127,8 +135,7 @@ func typeCheck(dir string, changed, compiled map[string]string) error {
 		}
 		files = append(files, file)
 	}
-	open := func(name string) (io.ReadCloser, error) { return os.Open(compiled[name]) }
-	config := types.Config{Importer: importer.ForCompiler(fset, "gc", open)}
+	config := types.Config{Importer: imports}
 	_, err = config.Check(dir, fset, files, nil)
 	return err
 }

@@ -1,6 +1,7 @@
 package fleet_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -14,7 +15,7 @@ import (
 )
 
 var (
-	seeds = flag.Uint64("seeds", tier.Size[uint64](300, 20000), "how many seeds TestSeeds plays")
+	seeds = flag.Uint64("seeds", 0, "how many seeds TestSeeds plays (default: as many as the tier asks for)")
 	first = flag.Uint64("first", 1, "the first of them")
 	seed  = flag.Uint64("seed", 0, "play only this seed, and print its events")
 	stop  = flag.Bool("stop-at-first-failure", false, "don't play the remaining seeds")
@@ -37,9 +38,10 @@ func TestSeeds(t *testing.T) {
 		return
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // A run keeps little, so the default collects all the time.
+	count := cmp.Or(*seeds, tier.ShortSize(60, tier.Size[uint64](300, 20000)))
 	all := outcomes{}
 	var luckyBaselines []uint64
-	for seed := *first; seed < *first+*seeds; seed++ {
+	for seed := *first; seed < *first+count; seed++ {
 		report := fleet.Run(seed, pods, nil)
 		all[report.Outcome] = append(all[report.Outcome], seed)
 		if report.LuckyBaseline && report.Failure == "" {
@@ -55,7 +57,7 @@ func TestSeeds(t *testing.T) {
 	t.Log("outcomes, with their first seeds:\n" + all.String())
 	t.Logf("%d seeds had a lucky baseline workload: %v",
 		len(luckyBaselines), luckyBaselines[:min(len(luckyBaselines), 10)])
-	checkRates(t, all)
+	checkRates(t, all, count)
 }
 
 // TestRareSeeds runs seeds beyond the usual range, each of which exercises a rule that the usual seeds miss.
@@ -109,7 +111,7 @@ func TestRareSeedsWithStartStages(t *testing.T) {
 }
 
 // checkRates checks that the exemptions from the promises stay rare.
-func checkRates(t *testing.T, all outcomes) {
+func checkRates(t *testing.T, all outcomes, played uint64) {
 	for _, rate := range []struct {
 		family      fleet.Family
 		keys        fleet.Keys
@@ -129,7 +131,7 @@ func checkRates(t *testing.T, all outcomes) {
 		percent := all.percent(rate.family, rate.keys, rate.end)
 		text := fmt.Sprintf("%s, %s keys: %.2f %% %s", rate.family, rate.keys, percent, rate.end)
 		t.Log(text)
-		if *seeds >= rate.seeds && (percent < rate.least || percent > rate.most) {
+		if played >= rate.seeds && (percent < rate.least || percent > rate.most) {
 			t.Errorf("%s, want %v to %v %%", text, rate.least, rate.most)
 		}
 	}

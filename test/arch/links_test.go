@@ -73,14 +73,22 @@ func linksOf(name, text string) []string {
 	return slices.Compact(links)
 }
 
-func resolves(tree fs.FS, link string) bool {
+// resolves reports whether a link's file and anchor exist. It keeps the anchors of each page in anchorsByPage,
+// because many links lead to the same page.
+func resolves(tree fs.FS, link string, anchorsByPage map[string][]string) bool {
 	file, anchor, _ := strings.Cut(link, "#")
 	if anchor == "" {
 		_, err := fs.Stat(tree, file)
 		return err == nil
 	}
-	page, err := fs.ReadFile(tree, file)
-	return err == nil && slices.Contains(anchorsOf(string(page)), anchor)
+	if _, known := anchorsByPage[file]; !known {
+		page, err := fs.ReadFile(tree, file)
+		if err != nil {
+			return false
+		}
+		anchorsByPage[file] = anchorsOf(string(page))
+	}
+	return slices.Contains(anchorsByPage[file], anchor)
 }
 
 // brokenLinks follows the links in all source files of a tree.
@@ -90,6 +98,7 @@ func brokenLinks(t *testing.T, tree fs.FS) (broken []string, followed int) {
 		".git", "bin", "data", "dist", "test/console/node_modules", "test/arch/links_test.go", releasedLinks,
 	}
 	sources := []string{"", ".md", ".go", ".mod", ".sh", ".yaml", ".yml", ".json", ".tpl", ".txt"}
+	anchorsByPage := map[string][]string{}
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
 		switch skip := slices.Contains(skipped, name); {
 		case err != nil:
@@ -104,7 +113,7 @@ func brokenLinks(t *testing.T, tree fs.FS) (broken []string, followed int) {
 			return err
 		}
 		for _, link := range linksOf(name, string(text)) {
-			if followed++; !resolves(tree, link) {
+			if followed++; !resolves(tree, link, anchorsByPage) {
 				broken = append(broken, name+": "+link)
 			}
 		}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 var (
@@ -180,7 +182,7 @@ func compareWithModel(t *testing.T, seed uint64) (allowed, refused int) {
 
 func TestDecisionsEqualABruteForceModel(t *testing.T) {
 	allowed, refused := 0, 0
-	for seed := range uint64(1000) {
+	for seed := range tier.ShortSize[uint64](150, 1000) {
 		a, r := compareWithModel(t, seed)
 		allowed, refused = allowed+a, refused+r
 	}

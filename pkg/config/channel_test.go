@@ -17,6 +17,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // channelStore has the releases v1 and v2 of a/.
@@ -235,7 +236,7 @@ func TestChannelsAgreeWithAModel(t *testing.T) {
 	fake.Apply(put("a/k", "1"), put("b/k", "1"))
 	m, random := &channelModel{map[config.ReleaseRef]string{}, map[string]*config.Channel{}}, rand.New(rand.NewPCG(5, 5))
 	keyBytes, refs, results := store.Current().LiveBytes, make([]config.ReleaseRef, 4), map[error]int{}
-	for step := range 4000 {
+	for step := range tier.ShortSize(1000, 4000) {
 		at, prefix, next := random.IntN(len(refs)), []string{"", "a/", "b/"}[random.IntN(3)], store.Revision()+1
 		_, exists := m.releases[refs[at]]
 		switch draw := random.IntN(100); {

@@ -361,6 +361,7 @@ func newModelState() *config.State {
 // TestRandomCommandsDoWhatTheModelDoes drives a long log, sometimes from a
 // restored snapshot, and then drives it again.
 func TestRandomCommandsDoWhatTheModelDoes(t *testing.T) {
+	steps := tier.ShortSize(5000, steps)
 	random := rand.New(rand.NewPCG(1, 2))
 	l := &log{T: t, State: newModelState()}
 	m := &model{
@@ -428,7 +429,7 @@ func TestRandomCommandsOnEditedFilesDoWhatTheModelDoes(t *testing.T) {
 		return s
 	}
 	l, replayed, deltas := &log{T: t, State: fresh()}, fresh(), 0
-	for step := range steps / 5 {
+	for step := range tier.ShortSize(1000, steps/5) {
 		m.author = strings.Repeat("a", random.IntN(3))
 		one := m.step(t, random, l)
 		replayed.Apply(l.Index, one.stamp, config.Origin{}, m.signed(one.command))

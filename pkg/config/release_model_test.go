@@ -11,6 +11,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 type entriesByKey = map[string]*config.Entry
@@ -92,7 +93,7 @@ func TestReleasesAgreeWithAModel(t *testing.T) {
 	fake.Apply(&config.PutSettings{Settings: config.Settings{FeatureLevel: 4, HistoryRevisions: 80, HistoryAgeMillis: 1}})
 	m, random := &releaseModel{t, store, map[uint64]entriesByKey{}, map[string]*config.MakeRelease{}},
 		rand.New(rand.NewPCG(4, 4))
-	for step := range 5000 {
+	for step := range tier.ShortSize(1200, 5000) {
 		key, name := fmt.Sprint(random.IntN(3), "/", random.IntN(4)), fmt.Sprint("v", random.IntN(6))
 		switch r, draw := m.releases[name], random.IntN(100); {
 		case step%1000 == 999:

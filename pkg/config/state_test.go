@@ -8,6 +8,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestReadersSeeWhatWasPublishedAndNothingElse(t *testing.T) {
@@ -76,7 +77,7 @@ func TestConcurrentReadersSeeCompleteRevisions(t *testing.T) {
 			}
 		})
 	}
-	for i := range 2000 {
+	for i := range tier.ShortSize(300, 2000) {
 		value := fmt.Sprint(i)
 		l.Apply(put("a", value), put("b", value), put(fmt.Sprintf("k%d", i%100), value))
 		l.Idle(1, config.Stamp{ElapsedMillis: 1})

@@ -14,6 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // follow returns a follower that the test closes at its end.
@@ -115,7 +116,7 @@ func (s scope) expected(t testing.TB, view *config.View) (received []string) {
 // This test interleaves followers of random scopes with random commands. Followers stop at random, and new ones
 // resume from their cursors.
 func TestAFollowerTellsEachRevisionInScopeOnceInOrderAndWhole(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range tier.ShortSize[uint64](8, 40) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				random := rand.New(rand.NewPCG(seed, 0))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 var inputTime = flag.Duration("input-time", time.Minute, "the time that one input of FuzzBoundedWork may take")
@@ -192,7 +193,9 @@ func TestLongNamesAndAliasesStopAtTheLimit(t *testing.T) {
 			t.Errorf("got %.200v", err)
 		}
 	}
-	if _, err := document.Decode([]byte("a: &a "+long+"\nb: ["+strings.Repeat("*a,", 40_000)+"]"),
+	// The decoder takes seconds to find that the digits are no number, and no time for the quoted text.
+	anchored := tier.ShortSize(`"`+long+`"`, long)
+	if _, err := document.Decode([]byte("a: &a "+anchored+"\nb: ["+strings.Repeat("*a,", 40_000)+"]"),
 		"application/yaml"); !strings.Contains(fmt.Sprint(err), "aliases expanded") {
 		t.Errorf("got %.200v", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // modelField is a scalar, list or null at a path. The model of a file is a list of them.
@@ -122,7 +123,7 @@ func randomSources(r *rand.Rand) (sources []document.Part, model []modelField) {
 }
 
 func TestAMergedFileItsFlatFormsAndExplainAgreeWithAModel(t *testing.T) {
-	for seed := range uint64(500) {
+	for seed := range tier.ShortSize[uint64](100, 500) {
 		sources, model := randomSources(rand.New(rand.NewPCG(seed, 0)))
 		render := func(sources []document.Part, o fileOptions) string {
 			got, err := renderFile(sources, o)

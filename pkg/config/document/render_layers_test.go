@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // flatModel is merge patch without recursion or trees. It maps each path to its
@@ -92,7 +93,7 @@ func renderLayers(layers []document.Layer, format document.Format, explain bool)
 }
 
 func TestLayersEqualAMergePatchModel(t *testing.T) {
-	for seed := range uint64(300) {
+	for seed := range tier.ShortSize[uint64](60, 300) {
 		random, model, folderDepth := rand.New(rand.NewPCG(seed, 0)), flatModel{}, int(seed%3)
 		var layers []document.Layer
 		for i := range 1 + random.IntN(1+document.MaxOverlays) {

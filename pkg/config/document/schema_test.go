@@ -266,7 +266,11 @@ func TestValidateStopsAtStepLimit(t *testing.T) {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
-	// The schema is still usable afterwards, and a large value alone doesn't exceed the limit.
+}
+
+// A large value alone doesn't exceed the limit, but locating its violation does. The schema is still usable afterwards.
+func TestValidateStopsLocatingAtStepLimit(t *testing.T) {
+	tier.Long(t)
 	s := compile(t, `{"items":{"type":"integer","minimum":0,"maximum":9}}`)
 	many := strings.Repeat("1,", 240_000)
 	if got := describeViolations(t, s.Validate([]byte("["+many+"1]"), typeJSON)); got != "" {

@@ -10,12 +10,13 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestAuthorsTakeNoMoreMemoryThanTheyCount(t *testing.T) {
-	const revisions = 20_000
+	revisions := tier.ShortSize[int64](5000, 20_000)
 	var anonymous int64
-	for _, authors := range []int{0, 10, revisions} {
+	for _, authors := range []int64{0, 10, revisions} {
 		state, heap := statetest.HeapOf(t, func(l *log) {
 			for i := range revisions {
 				author := ""
@@ -27,7 +28,7 @@ func TestAuthorsTakeNoMoreMemoryThanTheyCount(t *testing.T) {
 		})
 		v := state.View()
 		t.Logf("%d authors, bytes per revision: heap %d, counted %d, snapshot %d",
-			authors, heap/revisions, v.StateBytes()/revisions, len(snapshot(t, state))/revisions)
+			authors, heap/revisions, v.StateBytes()/revisions, int64(len(snapshot(t, state)))/revisions)
 		if authors == 0 {
 			anonymous = heap
 		}

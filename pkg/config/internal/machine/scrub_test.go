@@ -11,6 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/machine"
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestTheScrubCoversDocumentsAndAuthors(t *testing.T) {
@@ -211,7 +212,7 @@ func TestScrubDetectsCorruptionInEveryPart(t *testing.T) {
 func TestScrubResumesAtCursor(t *testing.T) {
 	for name, l := range map[string]*statetest.MachineLog{"entries": withManyEntries(t), "everything": withEveryPart(t)} {
 		restored := statetest.NewMachineLog(t)
-		for range 20 {
+		for range tier.ShortSize(8, 20) {
 			restored.Restore(l.Snapshot())
 			l.RunScrubSlices(1)
 			restored.RunScrubSlices(1)

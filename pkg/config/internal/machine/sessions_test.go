@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestARepeatedProposalReturnsTheFirstResultAndChangesNothing(t *testing.T) {
@@ -145,7 +146,7 @@ func (m *onceModel) expect(from config.Origin, run func() config.Result) config.
 // This test simulates members that repeat proposals, restart and answer their callers. Occasional restores from
 // a snapshot must not change any result.
 func TestRandomDuplicatesApplyOnce(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range tier.ShortSize[uint64](4, 30) {
 		random := rand.New(rand.NewPCG(seed, 3))
 		l, plain := newLog(t), newLog(t)
 		m := &onceModel{

@@ -14,6 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestRestoreRejectsCorruptLevel3Snapshot(t *testing.T) {
@@ -130,14 +131,15 @@ func TestADamagedSnapshotIsRefusedAndChangesNothing(t *testing.T) {
 			t.Errorf("%s: the state has changed", what)
 		}
 	}
-	for i := range data {
+	stride := tier.ShortSize(7, 1)
+	for i := 0; i < len(data); i += stride {
 		for _, bit := range []byte{0x01, 0x80} {
 			damaged := bytes.Clone(data)
 			damaged[i] ^= bit
 			refuse(fmt.Sprintf("bit %02x of byte %d", bit, i), damaged)
 		}
 	}
-	for i := range data {
+	for i := 0; i < len(data); i += stride {
 		refuse(fmt.Sprintf("cut at %d", i), data[:i])
 	}
 	refuse("with a tail", append(bytes.Clone(data), 0))

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // mapKeys is Keys in memory.
@@ -165,8 +166,8 @@ func leavesOfFields(t *testing.T, fields []Field) map[string]any {
 func TestRandomFilesMatchRenderAndPromoteOneField(t *testing.T) {
 	for _, name := range []string{"app.json", "app.yaml", "app.toml", "app.properties", "app.env"} {
 		t.Run(name, func(t *testing.T) {
-			promoted := 0
-			for seed := range uint64(40) {
+			seeds, promoted := tier.ShortSize(10, 40), 0
+			for seed := range uint64(seeds) {
 				r, keys := rand.New(rand.NewPCG(seed, 0)), mapKeys{}
 				for _, layer := range []string{"base/", "eu/", "staging/", "prod/"} {
 					hasNulls := layer != "base/" && (name == "app.json" || name == "app.yaml")
@@ -174,8 +175,8 @@ func TestRandomFilesMatchRenderAndPromoteOneField(t *testing.T) {
 				}
 				promoted += checkFile(t, keys, name)
 			}
-			if promoted < 100 {
-				t.Errorf("promoted %d fields, want at least 100", promoted)
+			if want := seeds * 5 / 2; promoted < want {
+				t.Errorf("promoted %d fields, want at least %d", promoted, want)
 			}
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestAnImportRefusesTheKeysAndTypesThatNodesRefuse(t *testing.T) {
@@ -43,7 +44,7 @@ func TestAnImportRefusesTheKeysAndTypesThatNodesRefuse(t *testing.T) {
 }
 
 func TestAnImportTakesAsManySmallKeysAsAStoreHolds(t *testing.T) {
-	const keys = 300_000
+	keys := tier.ShortSize(100_001, 300_000)
 	lines := strings.Builder{}
 	for i := range keys {
 		fmt.Fprintf(&lines, `{"key":"k%d","text":""}`+"\n", i)

@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // samples are the files of the random patches. Each is a list of sections: the lines that hold one top-level field,
@@ -220,7 +221,7 @@ func dropEmptyObjects(object map[string]any) {
 // that no patch has named.
 func TestRandomPatches(t *testing.T) {
 	for key, sections := range samples {
-		for seed := range uint64(100) {
+		for seed := range tier.ShortSize[uint64](24, 100) {
 			maker := patchMaker{rand.New(rand.NewPCG(seed, 0)), key}
 			lineBreak := []string{"\n", "\n", "\r\n"}[seed%3]
 			var text string

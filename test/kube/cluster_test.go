@@ -65,7 +65,7 @@ func TestNodeFilesAreFilledIn(t *testing.T) {
 	c := &cluster{name: "ccl", settings: settings{Nodes: 3, Bin: "/cache/bin", Runc: "/usr/sbin/runc"}}
 	for file, lines := range map[string][]string{
 		"containerd.toml": {`root = "` + stateRoot + `/ccl/node2/root"`,
-			`bin_dirs = ["/cache/bin/cni"]`, `BinaryName = "/usr/sbin/runc"`},
+			`bin_dir = "/cache/bin"`, `BinaryName = "/usr/sbin/runc"`},
 		"cni.conflist": {`"ranges": [[{"subnet": "10.244.2.0/24"}]]`},
 		"kubelet.yaml": {"cgroupRoot: /ccl/node2\n", `clusterDNS: ["10.96.0.10"]`},
 	} {

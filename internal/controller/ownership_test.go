@@ -34,7 +34,7 @@ func TestCacheHoldsAllThatIsListed(t *testing.T) {
 
 func TestStaleObservationAddsNoPVCOwner(t *testing.T) {
 	c, r, _, passes := memoryCluster(t, 3)
-	passes(60)
+	passes(tier.ShortSize(20, 60))
 	retain := func(policy v1.RetentionPolicy) {
 		cluster := c.resource()
 		cluster.Spec.Storage.Retention.WhenDeleted = policy

@@ -3,6 +3,7 @@ package controller
 import (
 	"encoding/json"
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
@@ -42,7 +43,7 @@ func (c *fakeCluster) reconciler() *Reconciler {
 
 func TestStaleObservationRestartsNoPod(t *testing.T) {
 	c, r, _, passes := memoryCluster(t, 3)
-	passes(60)
+	passes(tier.ShortSize(20, 60))
 	view, err := r.observe(t.Context(), client.ObjectKeyFromObject(c.resource()))
 	c.must(err)
 	// The view says that the pods are outdated and all there.
@@ -124,8 +125,25 @@ func TestResourceThatIsBeingDeletedIsLeftToTheGarbageCollector(t *testing.T) {
 	})
 }
 
-// observeSettled returns an observation of a healthy cluster of three members.
+// settledObservation is the original of observeSettled's copies. Making it takes 20 reconciles.
+var settledObservation struct {
+	sync.Mutex
+	observed *plan.Observed
+}
+
+// observeSettled returns an observation of a healthy cluster of three members. The caller may edit it.
 func observeSettled(t *testing.T) *plan.Observed {
+	t.Helper()
+	settledObservation.Lock()
+	defer settledObservation.Unlock()
+	if settledObservation.observed == nil {
+		settledObservation.observed = settleAndObserve(t)
+	}
+	return fixture.DeepCopy(settledObservation.observed)
+}
+
+// settleAndObserve reconciles a new cluster of three members until it is at rest, and observes it.
+func settleAndObserve(t *testing.T) *plan.Observed {
 	t.Helper()
 	c, r, _, passes := memoryCluster(t, 3)
 	passes(20)

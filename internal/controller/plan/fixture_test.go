@@ -60,14 +60,6 @@ func newWorld(t *testing.T, replicas int32) *world {
 	}}
 }
 
-// settledWorld holds a cluster at rest, led by member 0.
-func settledWorld(t *testing.T, replicas int32) *world {
-	w := newWorld(t, replicas)
-	w.run()
-	w.steps = nil
-	return w
-}
-
 // run takes steps until nothing is left to do or nothing more can be done.
 func (w *world) run() Plan {
 	w.t.Helper()

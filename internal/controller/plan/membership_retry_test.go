@@ -53,7 +53,9 @@ func TestLaggingLearnerRetriedWithDoubledTimeout(t *testing.T) {
 	w := settledAt(t, 3)
 	w.lags = map[string]bool{"cfg-3": true}
 	w.Cluster.Spec.Replicas = 5
-	if got, want := w.minutes(600, "delete data-cfg-3"), []int{10, 30, 70}; !slices.Equal(got, want) {
+	// A fourth attempt would begin in minute 150.
+	minutes := tier.ShortSize(155, 600)
+	if got, want := w.minutes(minutes, "delete data-cfg-3"), []int{10, 30, 70}; !slices.Equal(got, want) {
 		t.Errorf("it was begun anew in the minutes %v, want %v", got, want)
 	}
 	if got, want := w.memberSteps(), "resize to 4, add cfg-3"+

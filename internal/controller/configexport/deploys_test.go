@@ -72,7 +72,7 @@ func TestRandomDeploys(t *testing.T) {
 	case *deploySeeds != 0:
 		count = *deploySeeds
 	case testing.Short():
-		count = 10
+		count = 4
 	}
 	deliveries := 0
 	rareFailures := 0

@@ -14,6 +14,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // world models a prefix, a ConfigMap and one workload.
@@ -93,7 +94,8 @@ func (w *world) disturb(r *rand.Rand) {
 
 func TestRandomEditsFailuresAndCrashes(t *testing.T) {
 	restarts := 0
-	for seed := range uint64(2000) {
+	seeds := tier.ShortSize[uint64](300, 2000)
+	for seed := range seeds {
 		w := &world{
 			t:       t,
 			seed:    seed,
@@ -103,7 +105,7 @@ func TestRandomEditsFailuresAndCrashes(t *testing.T) {
 				Spec:       v1.ConfigExportSpec{Restart: []v1.Workload{{Kind: "Deployment", Name: "app"}}},
 			}},
 		}
-		if seed >= 1000 {
+		if seed >= seeds/2 {
 			w.export.Spec.Target, w.digestKey, w.sensitive = v1.TargetSecret, []byte("key"), []string{"pay/"}
 		}
 		w.store(w.running)
@@ -124,7 +126,7 @@ func TestRandomEditsFailuresAndCrashes(t *testing.T) {
 			d.ready.Reason == v1.ReasonSynced, "nothing is written at rest")
 		restarts += w.restarts
 	}
-	if restarts < 2400 {
+	if restarts < int(seeds)*6/5 {
 		t.Errorf("the walks made only %d restarts", restarts)
 	}
 }

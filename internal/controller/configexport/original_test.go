@@ -16,6 +16,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // noKeys is the mode of a release, or of a ConfigMap, that has no keys.
@@ -121,6 +122,16 @@ func (f *copyFixture) advance(d time.Duration) {
 	}
 }
 
+// killPoints returns the values of killAt below count. The short tier takes only 0, which kills nothing, and the
+// second write, which interrupts the operator's work.
+func killPoints(count int) []int {
+	var points []int
+	for killAt := range count {
+		points = append(points, killAt)
+	}
+	return tier.ShortSize([]int{0, 2}, points)
+}
+
 func (f *copyFixture) rollOut(mode string) {
 	f.commit(mode)
 	f.start(mode)
@@ -163,7 +174,7 @@ func (f *copyFixture) expect(history ...string) {
 
 func TestCopySeededFromOriginal(t *testing.T) {
 	for _, stable := range []string{noKeys, "earlier"} {
-		for killAt := range 6 {
+		for _, killAt := range killPoints(6) {
 			f := newCopyFixture(t)
 			f.killAt, f.downtime = killAt, tick
 			f.install(stable, "added")

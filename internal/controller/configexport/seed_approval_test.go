@@ -18,7 +18,7 @@ func (f *copyFixture) recordApprovers(hasApprovers bool) {
 
 func TestSeedWaitsForApproval(t *testing.T) {
 	for _, storeErr := range []error{nil, errStoreDown} {
-		for killAt := range 4 {
+		for _, killAt := range killPoints(4) {
 			f := newTemplateFixture(t)
 			f.recordApprovers(true)
 			f.storeErr, f.killAt, f.downtime = storeErr, killAt, tick

@@ -132,7 +132,7 @@ func TestUndoKeepsContentOfTemplate(t *testing.T) {
 }
 
 func TestRollbackReseedsItsCopy(t *testing.T) {
-	for killAt := range 6 {
+	for _, killAt := range killPoints(6) {
 		f := newTemplateFixture(t)
 		f.rollOut("later")
 		f.deployPair("b", "later")
@@ -214,7 +214,7 @@ func TestSwitchStaysUntriedUntilPodsHaveRunItsContent(t *testing.T) {
 
 func TestRepeatedDeployReseedsItsUnusedCopy(t *testing.T) {
 	for _, wasUndone := range []bool{false, true} {
-		for killAt := range 6 {
+		for _, killAt := range killPoints(6) {
 			f := newTemplateFixture(t)
 			f.deployPair("b", "first")
 			if wasUndone {

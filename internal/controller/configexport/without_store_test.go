@@ -53,7 +53,7 @@ func (f *copyFixture) restoreStore() {
 }
 
 func TestSeedWithoutStore(t *testing.T) {
-	for killAt := range 4 {
+	for _, killAt := range killPoints(4) {
 		forEachStoreFailure(t, func(f *copyFixture) {
 			f.killAt, f.downtime = killAt, tick
 			f.install(noKeys, "added")
@@ -144,7 +144,7 @@ func TestSeedWithoutStoreReplacesLeftover(t *testing.T) {
 		"not after a restore":        {errStoreDown, false, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for killAt := range 5 {
+			for _, killAt := range killPoints(5) {
 				f := newCopyFixture(t)
 				retain(f.fixture)
 				f.export().Spec.Retention.OwnedByWorkloads = c.ownedByWorkload

@@ -14,6 +14,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 var prefixes = []string{"a/", "a/b/", "ab/"}
@@ -155,7 +156,8 @@ func (w *world) disturb() {
 
 func TestRandomEditsOnBothSides(t *testing.T) {
 	deletes := 0
-	for seed := range uint64(1000) {
+	seeds := tier.ShortSize[uint64](200, 1000)
+	for seed := range seeds {
 		w := newWorld(t, seed)
 		for range 150 {
 			w.disturb()
@@ -170,7 +172,7 @@ func TestRandomEditsOnBothSides(t *testing.T) {
 		}
 		deletes += w.deletes
 	}
-	if deletes < 1000 {
+	if deletes < int(seeds) {
 		t.Errorf("the walks made only %d deletes", deletes)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // storeState is what a backup holds. A release has the name of its content.
@@ -296,7 +297,7 @@ func TestWaitingReadersAndApprovers(t *testing.T) {
 // TestRefusedKeysNeverReturn loses the store or the status at random, with a reconcile between two losses.
 func TestRefusedKeysNeverReturn(t *testing.T) {
 	events := strings.Fields("commit commit wait wait wait complete complete withdraw undo restart recreate backup backup restore")
-	for seed := range uint64(5000) {
+	for seed := range tier.ShortSize[uint64](1000, 5000) {
 		random, w, scenario := rand.New(rand.NewPCG(seed, 0)), newWorld(), []string{}
 		w.do("first wait")
 		// A status that knows more than the store is the only record.

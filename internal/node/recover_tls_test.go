@@ -8,13 +8,14 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // The test recovers one of three nodes with certificates for the new cluster, once at startup and once manually.
 // A second node then joins over TLS, and an old member with its old certificate is shut out.
 func TestRecoverWithTLS(t *testing.T) {
 	const id = "0123456789abcdef0123456789abcdef"
-	for _, byHand := range []bool{false, true} {
+	for _, byHand := range tier.ShortSize([]bool{false}, []bool{false, true}) {
 		c := newTestCluster(t)
 		k := newKeyring(c)
 		c.startAll()

@@ -42,7 +42,8 @@ func (c *mixedCluster) awaitRaised(i int) *admin.Store {
 }
 
 func TestRaiseTakesOneRevisionAndKeepsSettings(t *testing.T) {
-	for _, level := range []uint64{feature.FirstLevel, feature.ChannelLevel, feature.MinLevel - 1} {
+	levels := []uint64{feature.FirstLevel, feature.ChannelLevel, feature.MinLevel - 1}
+	for _, level := range tier.ShortSize(levels[:1], levels) {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
 			chosen := config.Settings{QuotaBytes: 8 << 20, HistoryRevisions: 7}
 			c := newOldCluster(t, level, &config.PutSettings{Settings: chosen}, putOldKey)

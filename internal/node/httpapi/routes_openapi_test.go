@@ -26,6 +26,8 @@ import (
 // contract validates requests and responses against openapi.json.
 type contract struct {
 	document *openapi3.T
+	// validators keeps the compiled schemas. Without it, each validation compiles its schema again.
+	validators openapi3.JSONSchema2020Cache
 	// seen holds the responses so far, by responseKey.
 	mu   sync.Mutex
 	seen map[string]bool
@@ -91,7 +93,8 @@ func (c *contract) check(t testing.TB, q request, got reply) {
 		Request: r, PathParams: names, QueryParams: where.Query(), Route: c.route(path, q.method),
 		Options: &openapi3filter.Options{
 			IncludeResponseStatus: true, RejectWhenRequestBodyNotSpecified: true, SkipSettingDefaults: true,
-			AuthenticationFunc: openapi3filter.NoopAuthenticationFunc,
+			AuthenticationFunc:      openapi3filter.NoopAuthenticationFunc,
+			SchemaValidationOptions: []openapi3.SchemaValidationOption{openapi3.WithJSONSchema2020Cache(&c.validators)},
 		},
 	}
 	if got.status < 400 {
@@ -139,7 +142,9 @@ func (c *contract) checkLine(t testing.TB, schema, line string) {
 	if err := json.Unmarshal([]byte(line), &value); err != nil {
 		t.Fatalf("%.200q: %v", line, err)
 	}
-	if err := c.document.Components.Schemas[schema].Value.VisitJSON(value, openapi3.EnableJSONSchema2020()); err != nil {
+	err := c.document.Components.Schemas[schema].Value.VisitJSON(value,
+		openapi3.EnableJSONSchema2020(), openapi3.WithJSONSchema2020Cache(&c.validators))
+	if err != nil {
 		t.Errorf("%.200q: %v", line, err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestAWatchSendsEachRevisionAsOneEvent(t *testing.T) {
@@ -373,7 +374,8 @@ func TestWatchesShareEventCacheWithinLimit(t *testing.T) {
 			watches = append(watches, a.watch(t, request{target: "/v1/watch/pay?prefix=" + []string{"", "a", "b"}[i%3]}))
 		}
 		synctest.Wait()
-		for i := range 200 {
+		revisions := tier.ShortSize(60, 200) // Their events take several times the limit.
+		for i := range revisions {
 			value := strings.Repeat(fmt.Sprint(i%10), rand.IntN(4<<10))
 			a.putTogether(map[string]string{"a": value, "ab": value, "b": value})
 			synctest.Wait()
@@ -383,13 +385,14 @@ func TestWatchesShareEventCacheWithinLimit(t *testing.T) {
 		}
 		for i, w := range watches {
 			events := w.events()
-			if n := len(events); n != 201 || len(events[n-1].Changes) != []int{3, 2, 1}[i%3] {
-				t.Fatalf("watch %d: %d events, the last with %d changes; want 201 and %d",
-					i, n, len(events[n-1].Changes), 3-i%3)
+			if n := len(events); n != revisions+1 || len(events[n-1].Changes) != []int{3, 2, 1}[i%3] {
+				t.Fatalf("watch %d: %d events, the last with %d changes; want %d and %d",
+					i, n, len(events[n-1].Changes), revisions+1, 3-i%3)
 			}
 		}
-		if made := a.handler.EncodingsMade(); made > 3*200 {
-			t.Errorf("EncodingsMade() = %d, want at most 600 for 200 revisions seen in three ways", made)
+		if made := a.handler.EncodingsMade(); made > int64(3*revisions) {
+			t.Errorf("EncodingsMade() = %d, want at most %d for %d revisions seen in three ways",
+				made, 3*revisions, revisions)
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/raftscript"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 const loopback = "127.0.0.1:1"
@@ -83,7 +84,7 @@ func TestBadActionsAreRefused(t *testing.T) {
 }
 
 func TestRandomSessionsOfFullLengthPlay(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range tier.ShortSize[uint64](3, 10) {
 		random, down := rand.New(rand.NewPCG(seed, 0)), map[string]bool{}
 		var actions []string
 		for range maxActions {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 const oneDay = 24 * time.Hour
@@ -61,7 +63,8 @@ func expectTrusted(t *testing.T, bundle []byte, state State, now time.Time) {
 // The cluster starts with the policy's CA, follows one that gets a new key after two
 // thirds of its life, as with cert-manager, and then returns. Readers lag by one step.
 func TestSuppliedCARotatesWithoutAGap(t *testing.T) {
-	for _, life := range []time.Duration{90 * oneDay, 6 * time.Hour} {
+	lives := []time.Duration{90 * oneDay, 6 * time.Hour}
+	for _, life := range tier.ShortSize(lives[1:], lives) {
 		p, step, wanted := DefaultPolicy, min(life/18, 12*time.Hour), wantedNodes()
 		state, err := p.Next(startTime, State{}, wanted)
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // Readers run concurrently with a writer that appends, truncates, compacts and installs. They read only entries
@@ -34,7 +35,7 @@ func TestReadersAreNotDisturbedByWrites(t *testing.T) {
 		})
 	}
 	w := concurrentWriter{t: t, l: l, stable: &stable}
-	for range 60 {
+	for range tier.ShortSize(12, 60) { // Each tenth step installs a snapshot.
 		w.step()
 	}
 	close(stop)

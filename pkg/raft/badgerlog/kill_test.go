@@ -40,7 +40,7 @@ func TestSaveSurvivesKillDuringRotation(t *testing.T) {
 	for _, mode := range []string{"plain", "encrypted"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Setenv(writerSmall, mode)
-			outlivesKill(t, 3)
+			outlivesKill(t, tier.ShortSize(2, 3))
 		})
 	}
 }

@@ -160,14 +160,14 @@ func swapSteps(t *testing.T, dir string) []func() error {
 
 func TestARecoveryThatWasInterruptedIsFinishedByTheSameCommand(t *testing.T) {
 	template := survivor(t)
+	l := reopened(t, template)
+	if err := errors.Join(l.rebuild(t.Context(), recoveredIdentity, finalEntries), l.Close()); err != nil {
+		t.Fatal(err)
+	}
 	const begun, done = 2, 12 // after the old identity has gone; after the new one is there
 	for made := range done {
 		dir := filepath.Join(t.TempDir(), "data[1]*") // no name is a pattern
 		if err := os.CopyFS(dir, os.DirFS(template)); err != nil {
-			t.Fatal(err)
-		}
-		l := reopened(t, dir)
-		if err := errors.Join(l.rebuild(t.Context(), recoveredIdentity, finalEntries), l.Close()); err != nil {
 			t.Fatal(err)
 		}
 		steps := swapSteps(t, dir)

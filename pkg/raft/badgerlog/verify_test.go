@@ -12,6 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestVerifyReadsTheLogAndItsSnapshot(t *testing.T) {
@@ -96,7 +97,7 @@ func TestVerifyFindsRecordsThatAreNotWhatWasWritten(t *testing.T) {
 }
 
 func TestCloseCancelsVerify(t *testing.T) {
-	for range 20 {
+	for range tier.ShortSize(5, 20) {
 		l := openSmall(t, Options{})
 		save(t, l, raft.Write{HardState: raft.HardState{Term: 3}, Entries: commands(3, 1, 30, 50)})
 		if _, err := l.SaveSnapshot(raft.SnapshotMeta{Index: 10, Term: 3}, func(io.Writer) error { return nil }); err != nil {

@@ -23,17 +23,18 @@ func TestWALSyncFollowsNewFiles(t *testing.T) {
 	}
 	defer l.Close()
 	files := map[string]bool{}
+	written := make([]byte, 2*memTableBytes)
 	for i := raft.Index(1); i <= 20; i++ {
 		mark := fmt.Appendf(nil, "entry %d of many", i)
 		entry := raft.Entry{Index: i, Term: 1, Kind: raft.EntryCommand, Data: append(make([]byte, 4<<20), mark...)}
 		if err := l.Save(&raft.Write{HardState: raft.HardState{Term: 1}, Entries: []raft.Entry{entry}}); err != nil {
 			t.Fatal(err)
 		}
-		written, err := io.ReadAll(io.NewSectionReader(l.active.wal.file, 0, 2*memTableBytes))
-		if err != nil {
+		n, err := l.active.wal.file.ReadAt(written, 0)
+		if err != nil && err != io.EOF {
 			t.Fatal(err)
 		}
-		if !bytes.Contains(written, mark) {
+		if !bytes.Contains(written[:n], mark) {
 			t.Fatalf("%s was synced, which does not hold %q", l.active.wal.file.Name(), mark)
 		}
 		files[l.active.wal.file.Name()] = true

@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	seeds = flag.Uint64("seeds", 0, "number of random schedules; 0 means 100, or 30 with -short")
+	seeds = flag.Uint64("seeds", 0, "number of random schedules; 0 means 100, or 12 with -short")
 	seed  = flag.Uint64("seed", 0, "play only this schedule")
 )
 
@@ -20,7 +20,7 @@ func TestRandomSchedulesKeepEveryPromise(t *testing.T) {
 	first, last := uint64(1), *seeds
 	switch {
 	case last == 0 && testing.Short():
-		last = 30
+		last = 12
 	case last == 0:
 		last = 100
 	}

@@ -10,7 +10,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -29,8 +28,6 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {
 		Main("dev", os.Exit)
 	}
-	// Each command line builds the whole command tree and little stays, so the default collects all the time.
-	debug.SetGCPercent(400)
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop"))
 }

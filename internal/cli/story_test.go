@@ -27,7 +27,6 @@ type soloCluster struct{ *harness.Solo }
 
 // newSoloCluster returns a cluster with a new store, whose first entry sets the feature level as a node's does.
 func newSoloCluster(t testing.TB) *soloCluster {
-	t.Cleanup(releaseCommandTrees) // Nearly every test that runs many command lines has a cluster.
 	solo := &harness.Solo{State: config.NewState(), Stamp: func(index uint64) config.Stamp {
 		return config.Stamp{TimeMillis: 1_750_000_000_000 + 1000*(index-1), ElapsedMillis: 1000}
 	}}

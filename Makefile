@@ -70,11 +70,14 @@ bin/vet: FORCE
 LINTER_VERSION := 2.12.2
 LINTER_TOOLS   := $(if $(shell command -v micromamba 2>/dev/null),bin/golangci-lint-$(LINTER_VERSION))
 LINT           := $(if $(LINTER_TOOLS),$(CURDIR)/$(LINTER_TOOLS)/bin/)golangci-lint run --allow-parallel-runners
+# Each checkout has its own cache. A shared one returns findings with another checkout's paths, which no exclusion matches.
+export GOLANGCI_LINT_CACHE := $(CURDIR)/bin/lint-cache
 bin/golangci-lint-$(LINTER_VERSION):
 	$(call conda-install,golangci-lint=$(LINTER_VERSION))
 lint: $(LINTER_TOOLS)
 	$(LINT)
 	cd tools && $(LINT)
+	cd test/kube && GOOS=linux $(LINT)
 arch:
 	go test ./test/arch
 # govulncheck is pinned here, so that it doesn't change the versions in tools/go.mod. It needs the network.

@@ -120,7 +120,7 @@ func equalsLiveKeys(
 	}
 	for _, prefix := range channel.Policy.Prefixes() {
 		options := client.DiffOptions{Prefix: prefix, FromRelease: release}
-		for range c.Diff(ctx, namespace, options) { //nolint:errcheck // An error counts as a difference.
+		for range c.Diff(ctx, namespace, options) { // An error counts as a difference.
 			return false
 		}
 	}

@@ -150,8 +150,9 @@ examples-lint: $(if $(shell command -v npm 2>/dev/null),$(JS_TOOLS))
 # The phases of make test.
 
 .PHONY: unit short-process
+# Many tests wait for timers or the disk, so two packages run for each core.
 unit: bin/runner
-	@CONCLAVE_TIER=short $(GOTEST) -short -timeout 20m -- $(call packages-except,$(PROCESS_PACKAGES))
+	@CONCLAVE_TIER=short $(GOTEST) -p $$((2 * $$(getconf _NPROCESSORS_ONLN))) -short -timeout 20m -- $(call packages-except,$(PROCESS_PACKAGES))
 short-process: bin/runner
 	@export CONCLAVE_TIER=short; $(call processes,-short -timeout 20m -parallel 4,$(PROCESS_PACKAGES))
 

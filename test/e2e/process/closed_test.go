@@ -5,6 +5,7 @@ package process
 import (
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,6 +14,20 @@ import (
 )
 
 // The nodes of these tests listen beyond loopback, in their own network, and have no TLS.
+
+// startReleasedOpen lets the latest release form an open cluster. Later starts lack the flags for that, as those of a
+// cluster do that was formed while open was the default.
+func (c *cluster) startReleasedOpen(t *testing.T) {
+	t.Helper()
+	flags := []string{"--insecure", "--initial-access-mode=open"}
+	for _, n := range c.nodes {
+		n.args = append(n.args, flags...)
+	}
+	c.startReleasedAt(t, compat.UpgradeBase().Level)
+	for _, n := range c.nodes {
+		n.args = slices.DeleteFunc(n.args, func(arg string) bool { return slices.Contains(flags, arg) })
+	}
+}
 
 // expectOpen requires that every member serves a client without credentials.
 func (c *cluster) expectOpen() {
@@ -31,7 +46,7 @@ func TestOpenClusterWithoutTLSUpgradesAndGoesBack(t *testing.T) {
 		return
 	}
 	c := newExposedCluster(t, newNetwork(t, 3), tokenFile(t)...)
-	c.startReleasedAt(t, compat.UpgradeBase().Level)
+	c.startReleasedOpen(t)
 	c.upgradeAndDowngrade(t, compat.UpgradeBase())
 	c.expectOpen()
 }
@@ -50,7 +65,7 @@ func TestOpenClusterWithoutTLSGrowsAndReplacesDisks(t *testing.T) {
 	for _, n := range c.nodes {
 		n.setFlag("--initial-peers", strings.Join(peers, ","))
 	}
-	c.startReleasedAt(t, compat.UpgradeBase().Level)
+	c.startReleasedOpen(t)
 	for _, n := range c.nodes {
 		n.restartAs(nodeBinary(t))
 	}
@@ -70,7 +85,7 @@ func TestRestoreOfOpenStoreStaysOpen(t *testing.T) {
 	}
 	network := newNetwork(t, 1)
 	saved, folder := newExposedCluster(t, network, tokenFile(t)...), t.TempDir()+"/"
-	saved.startReleasedAt(t, compat.UpgradeBase().Level)
+	saved.startReleasedOpen(t)
 	backupCLI{t: t, cluster: saved}.expect(0, "saved", "backup", "save", folder)
 	saved.nodes[0].stop()
 

@@ -33,14 +33,15 @@ func releaseAt(level uint64) compat.Release {
 	return compat.UpgradeBase()
 }
 
-// startReleasedAt starts releaseAt(level) on all nodes, with an open store of that level. The store exists before the
-// start, because a new one would be closed, and would need TLS, if the nodes listen beyond loopback.
+// startReleasedAt starts releaseAt(level) on all nodes, with a store of that level.
 func (c *cluster) startReleasedAt(t *testing.T, level uint64) {
 	t.Helper()
 	for _, n := range c.nodes {
 		n.program = releaseAt(level).Program(t, "node")
 	}
-	c.formAt(level)
+	if level < feature.MinLevel {
+		c.formAt(level)
+	}
 	c.start()
 	c.awaitReady()
 	c.awaitPut(c.nodes[0], "kept", "value")

@@ -30,6 +30,8 @@ bin/runner: FORCE
 	@go build -o $@ ./test/tier/runner
 PHASES := MAKE='$(MAKE)' bin/runner phases
 GOTEST := $(CURDIR)/bin/runner test -vet=off -count=1
+# Many tests wait for timers, the disk or an API server, so one package for each core would leave cores idle.
+TWO_PER_CORE := -p $$((2 * $$(getconf _NPROCESSORS_ONLN)))
 # skip reports what this machine can't run.
 skip = echo "SKIPPED: $(1)"; test "$$STRICT" != 1
 
@@ -150,9 +152,8 @@ examples-lint: $(if $(shell command -v npm 2>/dev/null),$(JS_TOOLS))
 # The phases of make test.
 
 .PHONY: unit short-process
-# Many tests wait for timers or the disk, so two packages run for each core.
 unit: bin/runner
-	@CONCLAVE_TIER=short $(GOTEST) -p $$((2 * $$(getconf _NPROCESSORS_ONLN))) -short -timeout 20m -- $(call packages-except,$(PROCESS_PACKAGES))
+	@CONCLAVE_TIER=short $(GOTEST) $(TWO_PER_CORE) -short -timeout 20m -- $(call packages-except,$(PROCESS_PACKAGES))
 short-process: bin/runner
 	@export CONCLAVE_TIER=short; $(call processes,-short -timeout 20m -parallel 4,$(PROCESS_PACKAGES))
 
@@ -166,7 +167,7 @@ CI_RACE += ./internal/node/rollout/readerdoc ./test/client
 ci-race: bin/runner
 	@export CONCLAVE_TIER=short; $(call race,-short -timeout 20m,$(CI_RACE))
 ci-packages: bin/runner $(KUBE)
-	@$(with-assets) CONCLAVE_TIER=ci $(GOTEST) -timeout 30m -- $(call packages-except,$(PROCESS_PACKAGES) ./test/e2e/kube)
+	@$(with-assets) CONCLAVE_TIER=ci $(GOTEST) $(TWO_PER_CORE) -timeout 30m -- $(call packages-except,$(PROCESS_PACKAGES) ./test/e2e/kube)
 	@cd $(TOOLS_MODULE) && $(GOTEST) -- ./...
 	@cd $(KUBE_MODULE) && $(if $(KUBE),$(GOTEST) -- ./...,$(call skip,$(KUBE_MODULE): needs Linux))
 ci-process: bin/runner

@@ -59,11 +59,11 @@ func installCommand() *cobra.Command {
 		Short: "Install the programs of a cluster from conda-forge, unless the cache has them",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cache, err := findCache()
+			cache, err := findCache(condaPackages)
 			if err != nil {
 				return err
 			}
-			return cache.install(cmd.Context(), condaPackages)
+			return cache.install(cmd.Context())
 		},
 	}
 }
@@ -108,11 +108,11 @@ func (s *settings) complete(ctx context.Context) error {
 	if err := doctor(ctx); err != nil {
 		return err
 	}
-	cache, err := findCache()
+	cache, err := findCache(condaPackages)
 	if err != nil {
 		return err
 	}
-	if err := cache.install(ctx, condaPackages); err != nil {
+	if err := cache.install(ctx); err != nil {
 		return err
 	}
 	s.Bin = cache.bin()
@@ -173,7 +173,7 @@ The cluster has a network of its own: run its clients with exec.`,
 				return printEnv(cmd.OutOrStdout(), running.userEnv(), args)
 			}
 			// The programs' paths need no cluster.
-			cache, err := findCache()
+			cache, err := findCache(condaPackages)
 			if err != nil {
 				return err
 			}

@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"crypto/sha256"
 	_ "embed"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -43,12 +45,15 @@ var pauseSource []byte
 // installTimeout limits an installation, which downloads about 300 MB.
 const installTimeout = 30 * time.Minute
 
-// cache is the directory that the programs are installed in.
-type cache struct{ dir string }
+// cache is the directory that a set of packages is installed in.
+type cache struct {
+	dir      string
+	packages []condaPackage
+}
 
-// findCache returns the cache: the folder "packages" in $CONCLAVE_KUBE_CACHE, or in conclave-kube in the user's
-// cache directory.
-func findCache() (cache, error) {
+// findCache returns the cache of the packages: a folder in $CONCLAVE_KUBE_CACHE, or in conclave-kube in the user's
+// cache directory. Each set of versions has its own folder, because a cluster of another checkout may use the others.
+func findCache(packages []condaPackage) (cache, error) {
 	dir := os.Getenv("CONCLAVE_KUBE_CACHE")
 	if dir == "" {
 		userCache, err := os.UserCacheDir()
@@ -57,8 +62,9 @@ func findCache() (cache, error) {
 		}
 		dir = filepath.Join(userCache, "conclave-kube")
 	}
-	dir, err := filepath.Abs(filepath.Join(dir, "packages"))
-	return cache{dir}, err
+	sum := sha256.Sum256(fmt.Appendf(nil, "%v\n%s", packages, pauseSource))
+	dir, err := filepath.Abs(filepath.Join(dir, fmt.Sprintf("packages-%x", sum[:4])))
+	return cache{dir, packages}, err
 }
 
 // environment returns the folder of the conda environment.
@@ -68,12 +74,12 @@ func (c cache) environment() string { return filepath.Join(c.dir, "conda") }
 // dependencies, which would hide the user's in the PATH of `exec`. bin can serve as KUBEBUILDER_ASSETS.
 func (c cache) bin() string { return filepath.Join(c.dir, "bin") }
 
-// stampFile returns the path of the file that describes the last complete installation.
+// stampFile returns the path of the file that marks a complete installation.
 func (c cache) stampFile() string { return filepath.Join(c.dir, "stamp") }
 
-// install installs the packages and builds pause, unless the cache has exactly those. Concurrent installations
+// install installs the packages and builds pause, unless the cache has them. Concurrent installations
 // into one cache wait for each other.
-func (c cache) install(ctx context.Context, packages []condaPackage) error {
+func (c cache) install(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, installTimeout)
 	defer cancel()
 	unlock, err := c.lock(ctx)
@@ -81,34 +87,31 @@ func (c cache) install(ctx context.Context, packages []condaPackage) error {
 		return err
 	}
 	defer unlock()
-	stamp := fmt.Sprintf("%v\n%s", packages, pauseSource)
-	if old, err := os.ReadFile(c.stampFile()); err == nil && string(old) == stamp {
+	if _, err := os.Stat(c.stampFile()); err == nil {
 		return nil
 	}
 	if _, err := exec.LookPath("micromamba"); err != nil {
 		return fmt.Errorf("the cluster's programs come from conda-forge; install micromamba (https://mamba.readthedocs.io): %w", err)
 	}
-	// Remove the stamp first, so that an interrupted installation doesn't count as complete.
-	for _, old := range []string{c.stampFile(), c.bin(), c.environment()} {
-		if err := os.RemoveAll(old); err != nil {
-			return err
-		}
+	// An interrupted installation may have left these.
+	if err := errors.Join(os.RemoveAll(c.bin()), os.RemoveAll(c.environment())); err != nil {
+		return err
 	}
 	fmt.Fprintln(os.Stderr, "installing the cluster's programs into", c.dir)
-	if err := c.installPackages(ctx, packages); err != nil {
+	if err := c.installPackages(ctx); err != nil {
 		return err
 	}
 	if err := c.buildPause(ctx); err != nil {
 		return err
 	}
-	return os.WriteFile(c.stampFile(), []byte(stamp), 0o644)
+	return os.WriteFile(c.stampFile(), nil, 0o644)
 }
 
 // installPackages creates the conda environment, and links its programs into bin.
-func (c cache) installPackages(ctx context.Context, packages []condaPackage) error {
+func (c cache) installPackages(ctx context.Context) error {
 	create := exec.CommandContext(ctx, "micromamba", "create", "--yes", "--quiet", "--prefix", c.environment(),
 		"--override-channels", "--channel", "conda-forge")
-	for _, p := range packages {
+	for _, p := range c.packages {
 		create.Args = append(create.Args, p.spec)
 	}
 	if out, err := create.CombinedOutput(); err != nil {
@@ -117,7 +120,7 @@ func (c cache) installPackages(ctx context.Context, packages []condaPackage) err
 	if err := os.Mkdir(c.bin(), 0o755); err != nil {
 		return err
 	}
-	for _, p := range packages {
+	for _, p := range c.packages {
 		for _, program := range p.programs {
 			target := filepath.Join(c.environment(), program)
 			if _, err := exec.LookPath(target); err != nil {

@@ -23,39 +23,45 @@ func mockMicromamba(t *testing.T) (calls func() int) {
 	}
 }
 
-func TestInstallRunsOnlyWhenTheCacheDiffers(t *testing.T) {
+func TestInstallRunsOnceForEachSetOfVersions(t *testing.T) {
 	calls := mockMicromamba(t)
-	c := cache{t.TempDir()}
+	t.Setenv("CONCLAVE_KUBE_CACHE", t.TempDir())
 	for i, step := range []struct {
 		spec, program string
 		wantErr       string
 		wantCalls     int
 	}{
 		{"etcd=1", "bin/etcd", "", 1},
-		{"etcd=1", "bin/etcd", "", 1},
 		{"etcd=2", "bin/etcd", "", 2},
+		{"etcd=1", "bin/etcd", "", 2},
 		{"etcd=3", "bin/other", "package etcd=3 lacks bin/other", 3},
-		{"etcd=2", "bin/etcd", "", 4}, // The failed installation has removed this one.
+		{"etcd=3", "bin/other", "package etcd=3 lacks bin/other", 4},
 	} {
-		err := c.install(t.Context(), []condaPackage{{step.spec, []string{step.program}}})
-		failed := err != nil
-		if failed != (step.wantErr != "") || (failed && !strings.Contains(err.Error(), step.wantErr)) {
-			t.Fatalf("step %d: install(%s) = %v, want the error %q", i, step.spec, err, step.wantErr)
+		c, err := findCache([]condaPackage{{step.spec, []string{step.program}}})
+		if err != nil {
+			t.Fatal(err)
 		}
+		err = c.install(t.Context())
 		if got := calls(); got != step.wantCalls {
 			t.Errorf("step %d: micromamba has run %d times, want %d", i, got, step.wantCalls)
 		}
-	}
-	for _, program := range []string{"etcd", "pause"} {
-		if _, err := os.Stat(filepath.Join(c.bin(), program)); err != nil {
-			t.Error(err)
+		if step.wantErr != "" {
+			if err == nil || !strings.Contains(err.Error(), step.wantErr) {
+				t.Errorf("step %d: install() = %v, want the error %q", i, err, step.wantErr)
+			}
+			continue
+		}
+		for _, program := range []string{"etcd", "pause"} {
+			if _, missing := os.Stat(filepath.Join(c.bin(), program)); err != nil || missing != nil {
+				t.Errorf("step %d: install() = %v, and %s gives %v, want no error", i, err, program, missing)
+			}
 		}
 	}
 }
 
 func TestInstallNamesAMissingMicromamba(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
-	err := cache{t.TempDir()}.install(t.Context(), condaPackages)
+	err := cache{t.TempDir(), condaPackages}.install(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "install micromamba") {
 		t.Errorf("install() = %v, want an error that says to install micromamba", err)
 	}

@@ -2,7 +2,6 @@ package document_test
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -62,9 +61,7 @@ func randomFile(t *testing.T, format document.Format) (path string, want map[str
 func runReader(t *testing.T, program string, args ...string) []byte {
 	path, err := exec.LookPath(program)
 	if err != nil {
-		cache, _ := os.UserCacheDir() // The test Kubernetes has a kubectl.
-		path, err = exec.LookPath(filepath.Join(cmp.Or(os.Getenv("CONCLAVE_KUBE_CACHE"),
-			filepath.Join(cache, "conclave-kube")), "packages", "bin", program))
+		path, err = exec.LookPath(filepath.Join(os.Getenv("KUBEBUILDER_ASSETS"), program)) // That folder has a kubectl.
 	}
 	if err != nil {
 		tier.Missing(t, "needs %s in the PATH", program)

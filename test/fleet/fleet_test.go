@@ -22,9 +22,11 @@ var (
 	slow  = flag.Bool("slow-pods", false, "simulate fleet.SlowPods, with which some seeds break a promise")
 )
 
+const replayCommand = "go test ./test/fleet -run TestSeeds"
+
 func TestSeeds(t *testing.T) {
 	pods := fleet.QuickPods
-	replay := "go test ./test/fleet -run TestSeeds"
+	replay := replayCommand
 	if *slow {
 		pods = fleet.SlowPods
 		replay += " -slow-pods"
@@ -37,8 +39,21 @@ func TestSeeds(t *testing.T) {
 		}
 		return
 	}
+	playSeeds(t, cmp.Or(*seeds, tier.ShortSize(60, tier.Size[uint64](rateSeeds, 20000))), pods, replay)
+}
+
+// rateSeeds is the smallest number of seeds for which checkRates checks a rate.
+const rateSeeds = 300
+
+// TestRatesOfOutcomes checks the rates, for which the short form of TestSeeds plays too few seeds.
+func TestRatesOfOutcomes(t *testing.T) {
+	tier.CI(t)
+	playSeeds(t, rateSeeds, fleet.QuickPods, replayCommand)
+}
+
+// playSeeds plays count seeds. replay is the command that a failure prints.
+func playSeeds(t *testing.T, count uint64, pods fleet.Pods, replay string) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // A run keeps little, so the default collects all the time.
-	count := cmp.Or(*seeds, tier.ShortSize(60, tier.Size[uint64](300, 20000)))
 	all := outcomes{}
 	var luckyBaselines []uint64
 	for seed := *first; seed < *first+count; seed++ {

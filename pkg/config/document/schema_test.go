@@ -270,7 +270,7 @@ func TestValidateStopsAtStepLimit(t *testing.T) {
 
 // A large value alone doesn't exceed the limit, but locating its violation does. The schema is still usable afterwards.
 func TestValidateStopsLocatingAtStepLimit(t *testing.T) {
-	tier.Long(t)
+	tier.CI(t)
 	s := compile(t, `{"items":{"type":"integer","minimum":0,"maximum":9}}`)
 	many := strings.Repeat("1,", 240_000)
 	if got := describeViolations(t, s.Validate([]byte("["+many+"1]"), typeJSON)); got != "" {

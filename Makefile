@@ -13,8 +13,10 @@ export GOFLAGS     := $(BUILD_FLAGS) $(filter-out $(BUILD_FLAGS),$(shell go env 
 
 # Each `command -v` has a redirection, because GNU make 4.2 would otherwise look for a program named "command".
 
-# conda-install makes the target's folder a conda environment with the packages $(1).
-conda-install = micromamba create --yes --quiet --prefix $(CURDIR)/$@ --override-channels --channel conda-forge $(1)
+# conda-install makes the target a link to a conda environment with the packages $(1). The link comes last, so that an
+# interrupted installation doesn't count as done.
+conda-install = rm -rf $@.conda && micromamba create --yes --quiet --prefix '$(CURDIR)/$@.conda' --override-channels \
+	--channel conda-forge $(1) && ln -sfn $(@F).conda $@
 
 .PHONY: help
 help:
@@ -69,7 +71,7 @@ bin/vet: FORCE
 # The linter comes from conda-forge if micromamba is installed, and otherwise from the PATH.
 LINTER_VERSION := 2.12.2
 LINTER_TOOLS   := $(if $(shell command -v micromamba 2>/dev/null),bin/golangci-lint-$(LINTER_VERSION))
-LINT           := $(if $(LINTER_TOOLS),$(CURDIR)/$(LINTER_TOOLS)/bin/)golangci-lint run --allow-parallel-runners
+LINT           := $(if $(LINTER_TOOLS),'$(CURDIR)'/$(LINTER_TOOLS)/bin/)golangci-lint run --allow-parallel-runners
 # Each checkout has its own cache. A shared one returns findings with another checkout's paths, which no exclusion matches.
 export GOLANGCI_LINT_CACHE := $(CURDIR)/bin/lint-cache
 bin/golangci-lint-$(LINTER_VERSION):

@@ -30,8 +30,6 @@ bin/runner: FORCE
 	@go build -o $@ ./test/tier/runner
 PHASES := MAKE='$(MAKE)' bin/runner phases
 GOTEST := $(CURDIR)/bin/runner test -vet=off -count=1
-# Many tests wait for timers, the disk or an API server, so one package for each core would leave cores idle.
-TWO_PER_CORE := -p $$((2 * $$(getconf _NPROCESSORS_ONLN)))
 # skip reports what this machine can't run.
 skip = echo "SKIPPED: $(1)"; test "$$STRICT" != 1
 
@@ -153,7 +151,7 @@ examples-lint: $(if $(shell command -v npm 2>/dev/null),$(JS_TOOLS))
 
 .PHONY: unit short-process
 unit: bin/runner
-	@CONCLAVE_TIER=short $(GOTEST) $(TWO_PER_CORE) -short -timeout 20m -- $(call packages-except,$(PROCESS_PACKAGES))
+	@CONCLAVE_TIER=short $(GOTEST) -two-per-core -short -timeout 20m -- $(call packages-except,$(PROCESS_PACKAGES))
 short-process: bin/runner
 	@export CONCLAVE_TIER=short; $(call processes,-short -timeout 20m -parallel 4,$(PROCESS_PACKAGES))
 
@@ -167,7 +165,7 @@ CI_RACE += ./internal/node/rollout/readerdoc ./test/client
 ci-race: bin/runner
 	@export CONCLAVE_TIER=short; $(call race,-short -timeout 20m,$(CI_RACE))
 ci-packages: bin/runner $(KUBE)
-	@$(with-assets) CONCLAVE_TIER=ci $(GOTEST) $(TWO_PER_CORE) -timeout 30m -- $(call packages-except,$(PROCESS_PACKAGES) ./test/e2e/kube)
+	@$(with-assets) CONCLAVE_TIER=ci $(GOTEST) -two-per-core -timeout 30m -- $(call packages-except,$(PROCESS_PACKAGES) ./test/e2e/kube)
 	@cd $(TOOLS_MODULE) && $(GOTEST) -- ./...
 	@cd $(KUBE_MODULE) && $(if $(KUBE),$(GOTEST) -- ./...,$(call skip,$(KUBE_MODULE): needs Linux))
 ci-process: bin/runner
@@ -244,7 +242,7 @@ $(call in-both,kube): build bin/writer $(KUBE) $(SIGNING_TOOLS)
 VERSION_ROWS := follow the README|upgrade from the last release|restore from a volume claim
 # on-kubernetes runs them on the programs in the folder $(2). No cluster has the name $(1), so kube.sh starts its own
 # Kubernetes instead of using that of make kube-up.
-on-kubernetes = CONCLAVE_KUBE_NAME=$(1) CONCLAVE_KUBE_PROGRAMS=$(CURDIR)/$(2) test/e2e/kube.sh '$(VERSION_ROWS)'
+on-kubernetes = CONCLAVE_KUBE_NAME=$(1) CONCLAVE_KUBE_PROGRAMS='$(CURDIR)/$(2)' test/e2e/kube.sh '$(VERSION_ROWS)'
 # The oldest Kubernetes that the chart allows. test/dist compares this version with the chart's.
 OLDEST_KUBERNETES := 1.32
 OLDEST_PROGRAMS   := bin/kubernetes-$(OLDEST_KUBERNETES)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -19,7 +20,7 @@ func runTests(ctx context.Context, args []string, out io.Writer) error {
 	if separator < 0 || separator == len(args)-1 {
 		return errUsage
 	}
-	flags, selection := args[:separator], args[separator+1:]
+	flags, selection := withParallelism(args[:separator]), args[separator+1:]
 	if tier.Name(os.Getenv(tier.Variable)) == tier.NameCI {
 		var err error
 		selection, err = selectCITests(ctx, selection)
@@ -52,6 +53,20 @@ func runTests(ctx context.Context, args []string, out io.Writer) error {
 		return errStrict
 	}
 	return nil
+}
+
+// withParallelism replaces the flag -two-per-core with go test's -p. It is for packages whose tests often wait for
+// timers, the disk or an API server, and would leave cores idle. A -p in GOFLAGS has priority.
+func withParallelism(flags []string) []string {
+	at := slices.Index(flags, "-two-per-core")
+	if at < 0 {
+		return flags
+	}
+	flags = slices.Delete(slices.Clone(flags), at, at+1)
+	if strings.Contains(" "+os.Getenv("GOFLAGS"), " -p=") {
+		return flags
+	}
+	return append(flags, fmt.Sprint("-p=", 2*runtime.GOMAXPROCS(0))) // GOMAXPROCS follows a container's CPU limit.
 }
 
 // selectCITests returns the arguments that make go test run only the tests that call tier.CI. Short tests need

@@ -18,6 +18,8 @@ case $events in '' | /*) ;; *) events=$PWD/$events ;; esac
 cd "$(dirname "$0")/../.."
 . test/e2e/lib.sh
 root=$PWD
+# These are the Makefile's build settings, so that a run without make shares its compiled packages too.
+export CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath -gcflags=all=-dwarf=false"
 
 # The rows that upgrade start from this release. test/compat/release names it too.
 release=0.13.0
@@ -37,10 +39,9 @@ trap clean_up EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-# build_test compiles the test as the programs are compiled, so it shares their packages.
-# The binary needs no network, which the Kubernetes of test/kube lacks.
+# build_test compiles the test into a binary, which needs no network. The Kubernetes of test/kube has none.
 build_test() {
-	CGO_ENABLED=0 go test -c -vet=off -trimpath -o bin/e2e.test ./test/e2e/kube
+	go test -c -vet=off -o bin/e2e.test ./test/e2e/kube
 }
 
 # run_test [PREFIX...] runs the test binary behind a prefix, such as `kube exec --`.
@@ -102,7 +103,7 @@ package_chart() {
 prepare_release_rows() {
 	bin/kube image conclave-shell:e2e bin/conclave=/conclave $shell
 	# The same programs, and another version.
-	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w -X main.version=99.0.0' -o bin/next/node ./cmd/node
+	go build -ldflags '-s -w -X main.version=99.0.0' -o bin/next/node ./cmd/node
 	bin/kube image --user 65532:65532 conclave-next:e2e bin/next/node=/node bin/conclave=/conclave
 	export CONCLAVE_NEXT_IMAGE=conclave-next:e2e
 	# The S3 server's first build needs the network, which the test lacks.
@@ -137,7 +138,7 @@ load_reloader() {
 	source=$(go -C "$work" list -m -f '{{.Dir}}' "$reloader")
 	built=$cache/reloader-${reloader#*@}-$(go env GOARCH)
 	if [ ! -f "$built" ]; then
-		CGO_ENABLED=0 go -C "$source" build -trimpath -buildvcs=false -ldflags '-s -w' -o "$work/reloader" .
+		go -C "$source" build -buildvcs=false -ldflags '-s -w' -o "$work/reloader" .
 		mv "$work/reloader" "$built.$$" # This may copy to another file system.
 		mv "$built.$$" "$built"
 	fi

@@ -66,7 +66,8 @@ func build(name string, args ...string) (string, error) {
 	staged := fmt.Sprint(program, ".", os.Getpid())
 	_ = os.Link(program, staged) // The first build has nothing to link.
 	defer func() { _ = os.Remove(staged) }()
-	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", staged)
+	cmd := exec.Command("go", "build", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=false", "-ldflags=-s -w",
+		"-o", staged)
 	cmd.Args = append(cmd.Args, args...)
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")

@@ -81,8 +81,8 @@ func (r Release) Program(t testing.TB, name string) string {
 	}
 	program := r.cachedAt(cache, name)
 	err = buildOnce(program, func(output string) {
-		run(t, r.Source(t), "go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+r.Version,
-			"-o", output, "./cmd/"+name)
+		run(t, r.Source(t), "go", "build", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=false",
+			"-ldflags", "-s -w -X main.version="+r.Version, "-o", output, "./cmd/"+name)
 	})
 	if err != nil {
 		t.Fatal(err)

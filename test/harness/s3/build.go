@@ -40,7 +40,7 @@ func Binary(tb testing.TB) string {
 		return binary
 	}
 	build := exec.CommandContext(tb.Context(), "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w",
-		"-o", binary+".tmp", module+"/cmd/versitygw")
+		"-gcflags=all=-dwarf=false", "-o", binary+".tmp", module+"/cmd/versitygw")
 	build.Dir = source
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=")
 	if out, err := build.CombinedOutput(); err != nil {

@@ -33,7 +33,7 @@ func must(t *testing.T, err error) {
 func startAPIServer(t *testing.T) (*rest.Config, client.Client) {
 	t.Helper()
 	if os.Getenv("KUBEBUILDER_ASSETS") == "" {
-		tier.Missing(t, "needs a real API server: make ci builds one and sets KUBEBUILDER_ASSETS")
+		tier.Missing(t, "needs a real API server: make ci installs one and sets KUBEBUILDER_ASSETS")
 	}
 	env := &envtest.Environment{
 		CRDDirectoryPaths:        []string{filepath.Join("..", "..", "config", "crd")},

@@ -285,7 +285,7 @@ func TestRecordOfHelm(t *testing.T) {
 	tier.Long(t)
 	helm := os.Getenv("HELM")
 	if helm == "" {
-		tier.Missing(t, "needs Helm 4: make ci builds it, and sets HELM")
+		tier.Missing(t, "needs Helm 4: make ci installs it, and sets HELM")
 	}
 	// Each failure costs a run of Helm, so only the full form repeats the recorded ones.
 	known := readRecord(t)

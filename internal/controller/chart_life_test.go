@@ -36,7 +36,7 @@ type installation struct {
 func bareAPIServer(t *testing.T) *installation {
 	t.Helper()
 	if os.Getenv(assetsVariable) == "" {
-		tier.Missing(t, "needs a real API server: make ci builds one and sets %s", assetsVariable)
+		tier.Missing(t, "needs a real API server: make ci installs one and sets %s", assetsVariable)
 	}
 	_, _ = helm(t, "version") // skips early without helm
 	env := &envtest.Environment{ControlPlaneStartTimeout: time.Minute, ControlPlaneStopTimeout: time.Minute}

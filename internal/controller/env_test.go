@@ -102,7 +102,7 @@ type environment struct {
 func apiServer(t *testing.T) *environment {
 	t.Helper()
 	if os.Getenv(assetsVariable) == "" {
-		tier.Missing(t, "needs a real API server: make ci builds one and sets %s", assetsVariable)
+		tier.Missing(t, "needs a real API server: make ci installs one and sets %s", assetsVariable)
 	}
 	shared.start.Do(func() { shared.err = shared.run() })
 	if shared.err != nil {

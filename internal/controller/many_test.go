@@ -56,7 +56,7 @@ func (f *fakeMembers) ServeHTTP(reply http.ResponseWriter, request *http.Request
 func ownAPIServer(t *testing.T) *environment {
 	t.Helper()
 	if os.Getenv(assetsVariable) == "" {
-		tier.Missing(t, "needs a real API server: make ci builds one and sets %s", assetsVariable)
+		tier.Missing(t, "needs a real API server: make ci installs one and sets %s", assetsVariable)
 	}
 	e := &environment{}
 	t.Cleanup(func() {

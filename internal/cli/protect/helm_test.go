@@ -50,7 +50,7 @@ func TestHelmAppliesThePatch(t *testing.T) {
 	tier.Long(t)
 	helm, assets := os.Getenv("HELM"), os.Getenv("KUBEBUILDER_ASSETS")
 	if helm == "" || assets == "" {
-		tier.Missing(t, "needs Helm 4 and kubectl: make ci builds them, and sets HELM and KUBEBUILDER_ASSETS")
+		tier.Missing(t, "needs Helm 4 and kubectl: make ci installs them, and sets HELM and KUBEBUILDER_ASSETS")
 	}
 	manifests, dir := writeTestFolder(t)
 	env := []string{"HOME=" + t.TempDir(), "PATH=" + assets + ":" + os.Getenv("PATH")}
@@ -95,7 +95,7 @@ func TestComponentInOverlay(t *testing.T) {
 	tier.Long(t)
 	assets := os.Getenv("KUBEBUILDER_ASSETS")
 	if assets == "" {
-		tier.Missing(t, "needs kubectl: make ci builds it, and sets KUBEBUILDER_ASSETS")
+		tier.Missing(t, "needs kubectl: make ci installs it, and sets KUBEBUILDER_ASSETS")
 	}
 	overlays := map[string]string{"namespace: shop": "files-live", "namePrefix: a-": "nothing selected"}
 	for overlay, want := range overlays {

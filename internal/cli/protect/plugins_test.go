@@ -28,7 +28,7 @@ func TestPlugins(t *testing.T) {
 	tier.Long(t)
 	helm := os.Getenv("HELM")
 	if helm == "" {
-		tier.Missing(t, "needs Helm 4: make ci builds it, and sets HELM")
+		tier.Missing(t, "needs Helm 4: make ci installs it, and sets HELM")
 	}
 	bin := t.TempDir()
 	must(t, os.Symlink(helm, filepath.Join(bin, "helm")))

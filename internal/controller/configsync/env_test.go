@@ -74,7 +74,7 @@ func startKube(t testing.TB) *kube {
 // launchKube starts an API server with only the CRD of RaftCluster. With a certDir, its certificates outlast a restart.
 func launchKube(t testing.TB, certDir string) *kube {
 	if os.Getenv("KUBEBUILDER_ASSETS") == "" {
-		tier.Missing(t, "needs a real API server: make ci builds one and sets KUBEBUILDER_ASSETS")
+		tier.Missing(t, "needs a real API server: make ci installs one and sets KUBEBUILDER_ASSETS")
 	}
 	k := &kube{bin: filepath.Dir(harness.Program(t, "node")), env: &envtest.Environment{
 		CRDDirectoryPaths:        []string{root + "config/crd/conclave.dev_raftclusters.yaml"},

@@ -43,7 +43,7 @@ func TestKustomizeNamePrefixKeepsReferences(t *testing.T) {
 	tier.CI(t)
 	kubectl, err := exec.LookPath(filepath.Join(os.Getenv("KUBEBUILDER_ASSETS"), "kubectl"))
 	if err != nil {
-		tier.Missing(t, "needs kubectl: make ci builds it and sets KUBEBUILDER_ASSETS")
+		tier.Missing(t, "needs kubectl: make ci installs it and sets KUBEBUILDER_ASSETS")
 	}
 	for _, namespace := range []string{"", "shop"} {
 		dir := t.TempDir()

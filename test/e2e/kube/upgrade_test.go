@@ -208,6 +208,7 @@ func (u *installation) install() {
 	u.run(u.t, "helm", "install", release, u.chart, "--namespace", operatorNamespace,
 		"--set", "rbac.restartWorkloads=true", "--wait", "--timeout", "100s")
 	cluster, _, _ := strings.Cut(u.sampleFrom(u.source, "production.yaml", "17 3 * * *", "17 3 29 2 *",
+		"age1...", u.backupKey.Recipient().String(),
 		`s3: {endpoint: "https://s3.example.com", bucket: backups, prefix: cfg, secretName: cfg-s3}`, "claimName: backups"),
 		"\n---")
 	u.applyAll(backupPVC, secretManifest("cfg-keys", "keys: "+u.keys[0]), cluster)

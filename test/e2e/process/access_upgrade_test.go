@@ -128,12 +128,13 @@ func (a *applications) awaitPasses() {
 
 func buildCLI(t *testing.T) string { return harness.Program(t, "conclave") }
 
-// commandLine returns a function that runs a client program and returns its output.
+// commandLine returns a function that runs a client program and returns its output. The endpoint is the first
+// node, unless flags name others.
 func (c *cluster) commandLine(program string, flags ...string) func(input string, args ...string) string {
 	return func(input string, args ...string) string {
 		c.t.Helper()
 		var stderr strings.Builder
-		command := exec.Command(program, append(append(args, flags...), "--endpoint", "http://"+c.nodes[0].http)...)
+		command := exec.Command(program, append(append(args, "--endpoint", "http://"+c.nodes[0].http), flags...)...)
 		command.Stdin, command.Stderr = strings.NewReader(input), &stderr
 		out, err := command.Output()
 		if err != nil {

@@ -15,7 +15,7 @@
 //	testdata/surface    the latest release's documented names, one fact a line
 //
 // make test checks the fixtures of the latest release, but only one of its stores. It checks the surface except for
-// commands and exit codes. make ci checks the whole surface and all fixtures.
+// commands and exit codes. make ci checks the complete surface and all fixtures.
 //
 // A store measures age by the elapsed time in its log, so idempotency keys and
 // history don't expire in a fixture. An encrypted fixture holds its key.

@@ -70,7 +70,7 @@ func findCache(packages []condaPackage) (cache, error) {
 // environment returns the folder of the conda environment.
 func (c cache) environment() string { return filepath.Join(c.dir, "conda") }
 
-// bin returns the folder that has only the cluster's programs. The environment's own folder also has those of its
+// bin returns the folder that has only the cluster's programs. The environment's own folder also has programs of
 // dependencies, which would hide the user's in the PATH of `exec`. bin can serve as KUBEBUILDER_ASSETS.
 func (c cache) bin() string { return filepath.Join(c.dir, "bin") }
 

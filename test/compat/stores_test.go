@@ -67,6 +67,7 @@ func TestRecordedStoresOpenWhole(t *testing.T) {
 		if recorded.name == "" && !strings.HasSuffix(fixture, "-killed.zip") {
 			tier.CI(t)
 		}
+		t.Parallel()
 		dir, want := unpack(t, fixture)
 		openAsRecorded := openStore
 		if want.featureLevel() < feature.MinLevel { // Only such a store is worth the build of a second program.

@@ -74,7 +74,7 @@ linters:
     generated: strict
     rules:
       # Main packages may print and exit. So may tests, because some run as a child process.
-      - {path: ^cmd/|^examples/|^tools/(image|vet)/main\.go$|^test/(e2e/writer|figures|gray|harness/solonode/serve|kube|tier/runner)/main\.go$|_test\.go$, linters: [forbidigo], text: "main|randomness"}
+      - {path: ^cmd/|^examples/|^tools/(image|vet)/main\.go$|^test/(e2e/writer|measure/(figures|gray)|harness/(solonode/serve|kube|tier/runner))/main\.go$|_test\.go$, linters: [forbidigo], text: "main|randomness"}
       - {path: ^test/harness/bubble/, linters: [forbidigo]}
       # A test may ignore irrelevant bodies and errors, and may compare errors exactly.
       - {path: _test\.go$, linters: [bodyclose, errcheck, errorlint]}
@@ -85,7 +85,7 @@ linters:
       # Package age deprecates X25519 keys, but users' backups and RaftClusters have them.
       - {linters: [staticcheck], text: 'SA1019: (filippo\.io/)?age\.(GenerateX25519Identity|ParseRecipients) '}
       # exploreVolumes calls these models' methods through a type parameter, which the linter doesn't follow.
-      - {path: ^internal/controller/plan/volumes_.*model_test\.go$, linters: [unused]}
+      - {path: ^internal/controller/raftcluster/plan/volumes_.*model_test\.go$, linters: [unused]}
       # With a partly filled cache, staticcheck can miss a deprecation, and its directive then looks unused.
       - {linters: [nolintlint], text: is unused for linter "staticcheck"}
       # A constant or sentinel may be explained as "StateRunning: the node takes part".

@@ -79,7 +79,7 @@ bin/golangci-lint-$(LINTER_VERSION):
 lint: $(LINTER_TOOLS)
 	$(LINT)
 	cd tools && $(LINT)
-	cd test/kube && GOOS=linux $(LINT)
+	cd test/harness/kube && GOOS=linux $(LINT)
 arch:
 	go test ./test/arch
 # govulncheck is pinned here, so that it doesn't change the versions in tools/go.mod. It needs the network.
@@ -87,9 +87,9 @@ VULNDB ?= https://vuln.go.dev
 vulncheck:
 	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -db '$(VULNDB)' ./cmd/... ./pkg/... ./api/...
 
-NPM      := npm --prefix test/console
-JS_TOOLS := test/console/node_modules/.package-lock.json
-$(JS_TOOLS): test/console/package-lock.json
+NPM      := npm --prefix test/e2e/console
+JS_TOOLS := test/e2e/console/node_modules/.package-lock.json
+$(JS_TOOLS): test/e2e/console/package-lock.json
 	$(NPM) ci
 .PHONY: console-bench screenshot
 console-bench: bin/node $(JS_TOOLS)
@@ -133,13 +133,13 @@ GENERATED += $(addprefix charts/conclave/files/,alerts.yaml monitors.yaml dashbo
 generate: ## regenerate the CRDs, chart files and reference pages
 	$(call generate-into,.)
 	go test ./internal/cli -count=1 -run '^TestCommandReference$$' -rewrite
-	go run ./test/figures
-# The tests with golden files take the flag -rewrite. The records of test/compat, test/faulttable and test/frameworks
+	go run ./test/measure/figures
+# The tests with golden files take the flag -rewrite. The records of test/compat, test/client/faulttable and test/e2e/frameworks
 # are no golden files: they hold what a release or another program did, so rewriting them would hide a regression.
 golden: generate ## also rewrite the tests' golden files and transcripts; review the diff
 	go test -vet=off -count=1 ./pkg/raft -run '^(TestScenes|TestCatalogue|TestParkingStories|TestStorageStories)$$' -rewrite
-	go test -vet=off -count=1 ./internal/node/tour ./internal/format/layered -rewrite
-	go test -vet=off -count=1 ./internal/controller/resources -run '^TestObjectsMatchGoldenFiles$$' -rewrite
+	go test -vet=off -count=1 ./internal/node/console/tour ./internal/document/layered -rewrite
+	go test -vet=off -count=1 ./internal/controller/raftcluster/resources -run '^TestObjectsMatchGoldenFiles$$' -rewrite
 	go test -vet=off -count=1 ./internal/cli -run '^(TestHelp|TestStories)$$' -rewrite
 	go test -vet=off -count=1 ./internal/node -run '^TestAPIPageExamples$$' -rewrite
 fresh:
@@ -184,24 +184,24 @@ CONSUL_TOOLS := $(if $(shell command -v micromamba 2>/dev/null),bin/consul-tools
 bin/consul-tools:
 	$(call conda-install,consul=1.7.3 traefik=3.7.1)
 
-# BENCH holds extra flags for test/bench, such as --only=R1,W2.
+# BENCH holds extra flags for test/measure/bench, such as --only=R1,W2.
 BENCH ?=
 .PHONY: bench soak bench-quick bench-go bench-operator profile
 bin/bench: FORCE
-	cd test/bench && go build -o ../../$@ .
+	cd test/measure/bench && go build -o ../../../$@ .
 bin/etcd: FORCE
-	cd test/bench && go build -o ../../$@ go.etcd.io/etcd/server/v3
+	cd test/measure/bench && go build -o ../../../$@ go.etcd.io/etcd/server/v3
 bench: bin/node bin/conclave bin/bench bin/etcd $(CONSUL_TOOLS) ## measure performance into docs/understand/performance.md (idle Linux, up to an hour); BENCH='--only=R1,W2' prints a part
-	cd test/bench && go test .
+	cd test/measure/bench && go test .
 	PATH=$(CURDIR)/bin/consul-tools/bin:$$PATH bin/bench --node bin/node --etcd bin/etcd --dir bin/bench-data \
-		--conclave bin/conclave --write test/bench/results.md $(BENCH)
-	go run ./test/figures
+		--conclave bin/conclave --write test/measure/bench/results.md $(BENCH)
+	go run ./test/measure/figures
 soak: bin/node bin/bench ## run a 45-minute soak test at 70 % load into bin/soak.md (idle Linux, 70 minutes in all)
 	bin/bench soak --node bin/node --dir bin/bench-data --write bin/soak.md
 bench-quick:
 	$(MAKE) bench BENCH=--quick
 bench-go:
-	go test -run '^$$' -bench . ./pkg/... ./internal/node/httpapi ./internal/node/rollout/...
+	go test -run '^$$' -bench . ./pkg/... ./internal/node/serving/httpapi ./internal/node/rollout/...
 bench-operator: bin/kube ## measure the operator with 500 protected Deployments, and with 200 importers (idle Linux, 6 minutes)
 	$(with-assets) go test ./internal/controller/configsync -run '^$$' -bench 'Operator|ImportWave' -benchtime 1x $(BENCH)
 PROFILE ?= W2,R1
@@ -209,28 +209,28 @@ comma := ,
 profile: bin/node bin/bench ## write CPU, allocation and blocking profiles into bin/profiles; PROFILE=W2,R1
 	bin/bench profile --node bin/node --dir bin/bench-data --into bin/profiles $(subst $(comma), ,$(PROFILE))
 
-# GRAY holds the flags and faults for test/gray. `bin/gray -help` lists them.
+# GRAY holds the flags and faults for test/measure/gray. `bin/gray -help` lists them.
 GRAY ?= all
 # OVERLOAD holds its flags and scenes.
 OVERLOAD ?= scenes
 .PHONY: bench-gray bench-overload bench-gray-load
 bin/gray: FORCE
-	go build -o $@ ./test/gray
+	go build -o $@ ./test/measure/gray
 bench-gray: bin/node bin/conclave bin/gray bin/etcd $(CONSUL_TOOLS) ## measure reads while a member is broken (idle Linux, root, 40 minutes); GRAY='-runs 3 cut' repeats a fault
-	PATH=$(CURDIR)/bin/consul-tools/bin:$$PATH bin/gray -write test/gray/results.md $(GRAY)
-	go run ./test/figures
+	PATH=$(CURDIR)/bin/consul-tools/bin:$$PATH bin/gray -write test/measure/gray/results.md $(GRAY)
+	go run ./test/measure/figures
 bench-overload: bin/node bin/gray bin/etcd ## measure reads while the members lack CPU (idle Linux, root, 7 minutes); OVERLOAD='-long-polls busy' runs a variant
-	bin/gray -write test/gray/results.md $(OVERLOAD)
-	go run ./test/figures
+	bin/gray -write test/measure/gray/results.md $(OVERLOAD)
+	go run ./test/measure/figures
 bench-gray-load: bin/node bin/conclave bin/gray ## compare two builds' reads beside 40 busy loops (Linux, root); BASELINE=DIR has the other node and conclave
 	$(if $(BASELINE),,$(error set BASELINE to a directory with the node and conclave of another build))
 	bin/gray -systems conclave,baseline -baseline '$(BASELINE)/node' -load 40 -for 2m -runs 2 -results bin/gray-load none
 
-# test/kube needs Linux. `bin/kube doctor` lists its other requirements.
+# test/harness/kube needs Linux. `bin/kube doctor` lists its other requirements.
 ifeq ($(shell uname -s),Linux)
 KUBE := bin/kube
 bin/kube: FORCE
-	cd test/kube && go build -o ../../$@ .
+	cd test/harness/kube && go build -o ../../../$@ .
 else
 bin/kube: FORCE
 	@echo "this needs Linux" >&2; exit 1

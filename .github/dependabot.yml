@@ -1,4 +1,4 @@
-# A test in test/dist checks that every Go module and npm folder is listed.
+# A test in test/e2e/dist checks that every Go module and npm folder is listed.
 version: 2
 updates:
   - package-ecosystem: gomod
@@ -14,12 +14,12 @@ updates:
   # Only tests and tools use these modules. Most pin a program, which go.mod marks as indirect.
   - package-ecosystem: gomod
     directories:
-      - /test/bench
-      - /test/console
+      - /test/measure/bench
+      - /test/e2e/console
       - /test/e2e/consul/flagd
       - /test/e2e/consul/template
-      - /test/kube
-      - /test/kube/newest
+      - /test/harness/kube
+      - /test/harness/kube/newest
       - /test/harness/s3/server
       - /tools
     schedule: {interval: monthly}
@@ -32,7 +32,7 @@ updates:
     directories:
       - /examples
       - /internal/node/console
-      - /test/console
+      - /test/e2e/console
       - /test/e2e/consul/flagd-node
       - /test/e2e/consul/nodejs
       - /tools/site

@@ -1,9 +1,9 @@
 # The four tiers of tests, and their phases. The Makefile includes this file.
-# A test names its own tier (test/tier), so no rule here names a test, except the tools at the end.
+# A test names its own tier (test/harness/tier), so no rule here names a test, except the tools at the end.
 # STRICT=1 makes every skip a failure.
 
 # Debian packages that the tiers above make test need. .ci/run installs them. gcc is for the race detector,
-# openssl for docs/operate/tls.md, buildah for the Dockerfile, the mkfs tools for power cuts, and the rest for test/kube.
+# openssl for docs/operate/tls.md, buildah for the Dockerfile, the mkfs tools for power cuts, and the rest for test/harness/kube.
 PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs containerd runc iproute2 nftables util-linux mount procps strace
 # Third-party programs that tests run. Each is listed only if it isn't installed.
 PACKAGES += $(shell command -v node >/dev/null || echo nodejs; command -v javac >/dev/null || echo default-jdk-headless)
@@ -27,7 +27,7 @@ debian-packages: ## list the Debian packages that make ci, test-long and kube-de
 	@echo $(PACKAGES)
 
 bin/runner: FORCE
-	@go build -o $@ ./test/tier/runner
+	@go build -o $@ ./test/harness/tier/runner
 PHASES := MAKE='$(MAKE)' bin/runner phases
 GOTEST := $(CURDIR)/bin/runner test -vet=off -count=1
 # skip reports what this machine can't run.
@@ -95,8 +95,8 @@ cover: ## report the statements that the short tests reach, in each package and 
 
 PROCESS_PACKAGES := ./test/e2e/process ./test/e2e/consul
 # Modules with tests besides the main one. test/arch checks that none is missing.
-KUBE_MODULE  := test/kube
-BENCH_MODULE := test/bench
+KUBE_MODULE  := test/harness/kube
+BENCH_MODULE := test/measure/bench
 TOOLS_MODULE := tools
 
 # with-assets starts a command that needs an API server, kubectl and Helm. A given KUBEBUILDER_ASSETS or HELM is used as it is.
@@ -120,7 +120,7 @@ processes = $(call skip,the tests of processes: need Linux)
 endif
 
 # console runs the console's test files $(1). A file with the line "// Tier: ci" belongs to make ci, and any other to make test-long.
-CONSOLE_FILES := $(wildcard test/console/*.test.js)
+CONSOLE_FILES := $(wildcard test/e2e/console/*.test.js)
 CONSOLE_CI     = $(shell grep -l '^// Tier: ci$$' $(CONSOLE_FILES))
 .PHONY: console-lint console-test
 ifneq ($(shell command -v npm 2>/dev/null),)
@@ -158,9 +158,9 @@ short-process: bin/runner
 # The phases of make ci.
 
 # The concurrent packages on a request's path: replica, transport, the servers, the gate, the client and the agent.
-CI_RACE := ./pkg/raft/replica ./pkg/raft/transport ./internal/httpserver ./internal/node/clientport ./internal/node/opsapi
-CI_RACE += ./internal/node/httpapi ./internal/node/gate ./pkg/client ./internal/agent ./test/harness/bubble
-CI_RACE += ./internal/node/rollout/readerdoc ./test/client
+CI_RACE := ./pkg/raft/replica ./pkg/raft/transport ./internal/system/httpserver ./internal/node/serving/clientport ./internal/node/ops/opsapi
+CI_RACE += ./internal/node/serving/httpapi ./internal/node/serving/gate ./pkg/client ./internal/agent ./test/harness/bubble
+CI_RACE += ./internal/node/serving/readerdoc ./test/client
 .PHONY: ci-race ci-packages ci-process ci-console ci-kube
 ci-race: bin/runner
 	@export CONCLAVE_TIER=short; $(call race,-short -timeout 20m,$(CI_RACE))
@@ -185,12 +185,12 @@ in-both = long-$(1) release-$(1)
 $(addprefix release-,$(AREAS) signin bench): export CONCLAVE_TIER = release
 .PHONY: $(foreach area,$(AREAS),$(call in-both,$(area))) release-signin release-bench
 
-RAFT_PACKAGES     := ./pkg/raft/... ./test/sim/...
-STORE_PACKAGES    := ./pkg/config/... ./pkg/access/... ./test/frameworks/... ./test/compat/...
-NODE_PACKAGES     := ./cmd/node/... ./internal/node/... ./internal/httpserver/... ./internal/pki/... ./test/fleet/...
+RAFT_PACKAGES     := ./pkg/raft/... ./test/sim/cluster/...
+STORE_PACKAGES    := ./pkg/config/... ./pkg/access/... ./internal/document/... ./test/e2e/frameworks/... ./test/compat/...
+NODE_PACKAGES     := ./cmd/node/... ./internal/node/... ./internal/system/httpserver/... ./internal/trust/pki/... ./test/sim/fleet/...
 OPERATOR_PACKAGES := ./cmd/operator/... ./internal/controller/...
 # The client's area takes every package that no other area has.
-CLIENT_PACKAGES    = $(call packages-except,$(RAFT_PACKAGES) $(STORE_PACKAGES) $(NODE_PACKAGES) $(OPERATOR_PACKAGES) $(PROCESS_PACKAGES) ./test/gray ./test/e2e/kube)
+CLIENT_PACKAGES    = $(call packages-except,$(RAFT_PACKAGES) $(STORE_PACKAGES) $(NODE_PACKAGES) $(OPERATOR_PACKAGES) $(PROCESS_PACKAGES) ./test/measure/gray ./test/e2e/kube)
 
 $(call in-both,raft): bin/runner
 	@$(GOTEST) -timeout $(TIMEOUT) -- $(RAFT_PACKAGES)
@@ -206,8 +206,8 @@ $(call in-both,operator): bin/runner $(KUBE)
 	@$(with-assets) $(GOTEST) -timeout $(TIMEOUT) -- $(OPERATOR_PACKAGES)
 
 # The race runs take all shipped packages but these. test/arch checks that none of them starts a goroutine.
-NO_GOROUTINES := api/% pkg/raft internal/rafttest pkg/raft/wire internal/diskkey internal/atomicfile internal/format/exchange internal/sizing internal/format/textfile
-NO_GOROUTINES += internal/node/tour internal/controller/plan internal/controller/resources
+NO_GOROUTINES := api/% pkg/raft pkg/raft/wire internal/trust/diskkey internal/system/atomicfile internal/exchange internal/contract/sizing internal/document/textfile
+NO_GOROUTINES += internal/node/console/tour internal/controller/raftcluster/plan internal/controller/raftcluster/resources
 NO_GOROUTINES += internal/agent/verdict internal/controller/configchannel/decision internal/controller/configexport/trial
 NO_GOROUTINES += internal/controller/configexport/stamp internal/controller/configexport internal/controller/configset
 NO_GOROUTINES += internal/controller/configexport/verdict internal/controller/configexport/copystate
@@ -226,7 +226,7 @@ long-process: bin/runner
 release-process: bin/runner
 	@$(call processes,-timeout $(TIMEOUT) -parallel 1,./test/e2e/process)
 $(call in-both,gray): bin/runner
-	@$(call processes,-timeout $(TIMEOUT) -parallel 4,./test/gray)
+	@$(call processes,-timeout $(TIMEOUT) -parallel 4,./test/measure/gray)
 release-consul: $(CONSUL_TOOLS)
 $(call in-both,consul): bin/runner
 	@export PATH="$(CURDIR)/bin/consul-tools/bin:$$PATH"; $(call processes,-timeout $(TIMEOUT) -parallel 4,./test/e2e/consul)
@@ -243,7 +243,7 @@ VERSION_ROWS := follow the README|upgrade from the last release|restore from a v
 # on-kubernetes runs them on the programs in the folder $(2). No cluster has the name $(1), so kube.sh starts its own
 # Kubernetes instead of using that of make kube-up.
 on-kubernetes = CONCLAVE_KUBE_NAME=$(1) CONCLAVE_KUBE_PROGRAMS='$(CURDIR)/$(2)' test/e2e/kube.sh '$(VERSION_ROWS)'
-# The oldest Kubernetes that the chart allows. test/dist compares this version with the chart's.
+# The oldest Kubernetes that the chart allows. test/e2e/dist compares this version with the chart's.
 OLDEST_KUBERNETES := 1.32
 OLDEST_PROGRAMS   := bin/kubernetes-$(OLDEST_KUBERNETES)
 $(OLDEST_PROGRAMS):
@@ -253,7 +253,7 @@ $(call in-both,oldest): build bin/writer $(KUBE) $(OLDEST_PROGRAMS)
 	$(call on-kubernetes,oldest,$(OLDEST_PROGRAMS)/bin)
 # conda-forge lacks the newest Kubernetes, so it is built.
 $(call in-both,newest): build bin/writer $(KUBE)
-	test/kube/newest/build.sh bin/kubernetes-newest
+	test/harness/kube/newest/build.sh bin/kubernetes-newest
 	$(call on-kubernetes,newest,bin/kubernetes-newest)
 else
 $(call in-both,oldest) $(call in-both,newest):
@@ -276,13 +276,13 @@ FIRST    ?= 1
 FUZZTIME ?= 1m
 .PHONY: sim sim-mutants fleet fleet-mutants fuzz
 sim: ## simulate Raft clusters; SEEDS=1000 FIRST=1
-	go test ./test/sim -count=1 -timeout 0 -v -run '^TestSeeds$$' -seeds $(SEEDS) -first $(FIRST)
+	go test ./test/sim/cluster -count=1 -timeout 0 -v -run '^TestSeeds$$' -seeds $(SEEDS) -first $(FIRST)
 sim-mutants: ## check that the simulator catches each planted bug (10 minutes or more); MUTANTS=10,13
 	@mkdir -p bin
-	CONCLAVE_TIER=release go test ./test/sim/mutants -count=1 -timeout 0 -v -run '^TestHunt$$' -only '$(MUTANTS)' $(if $(MUTANTS),,-into $(CURDIR)/bin/sim-mutants.md)
+	CONCLAVE_TIER=release go test ./test/sim/cluster/mutants -count=1 -timeout 0 -v -run '^TestHunt$$' -only '$(MUTANTS)' $(if $(MUTANTS),,-into $(CURDIR)/bin/sim-mutants.md)
 fleet: ## simulate rollouts in a fleet; SEEDS=1000 FIRST=1
-	go test ./test/fleet -count=1 -timeout 0 -v -run '^TestSeeds$$' -seeds $(SEEDS) -first $(FIRST)
+	go test ./test/sim/fleet -count=1 -timeout 0 -v -run '^TestSeeds$$' -seeds $(SEEDS) -first $(FIRST)
 fleet-mutants: ## check that the tests of rollouts catch each planted bug
-	CONCLAVE_TIER=release go test ./test/fleet -count=1 -timeout 0 -v -run '^TestPlantedBugs'
+	CONCLAVE_TIER=release go test ./test/sim/fleet -count=1 -timeout 0 -v -run '^TestPlantedBugs'
 fuzz: bin/runner ## run each fuzz test for FUZZTIME=1m, and for at least 10,000 inputs
 	bin/runner fuzz $(FUZZTIME) ./...

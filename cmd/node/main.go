@@ -15,13 +15,13 @@ import (
 	"github.com/spf13/pflag"
 	_ "golang.org/x/crypto/x509roots/fallback"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/internal/buildinfo"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 	"github.com/conclave-dev/conclave/internal/node"
-	"github.com/conclave-dev/conclave/internal/node/memory"
-	"github.com/conclave-dev/conclave/internal/redact"
-	"github.com/conclave-dev/conclave/internal/repeatedflag"
+	"github.com/conclave-dev/conclave/internal/node/member/memory"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
+	"github.com/conclave-dev/conclave/internal/system/buildinfo"
+	"github.com/conclave-dev/conclave/internal/system/redact"
+	"github.com/conclave-dev/conclave/internal/system/repeatedflag"
 )
 
 // version is set by the build.

@@ -5,8 +5,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/node/memory"
-	"github.com/conclave-dev/conclave/internal/sizing"
+	"github.com/conclave-dev/conclave/internal/contract/sizing"
+	"github.com/conclave-dev/conclave/internal/node/member/memory"
 )
 
 // minMemoryLimit catches a limit whose unit was forgotten.

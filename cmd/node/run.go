@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/contract/sizing"
 	"github.com/conclave-dev/conclave/internal/node"
-	"github.com/conclave-dev/conclave/internal/node/memory"
-	"github.com/conclave-dev/conclave/internal/sizing"
+	"github.com/conclave-dev/conclave/internal/node/member/memory"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
 )
 
 // settings are the flags of one node. Most flags set a field of options directly. The other fields hold the

@@ -1,4 +1,4 @@
-// Command operator is Conclave's Kubernetes operator. It reconciles RaftClusters with internal/controller, and
+// Command operator is Conclave's Kubernetes operator. It reconciles RaftClusters with internal/controller/raftcluster, and
 // syncs ConfigSets, ConfigExports and ConfigChannels.
 //
 // It acts only while it holds the leader election Lease. If it loses the Lease, it stops its controllers and

@@ -14,9 +14,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // waitTimeout limits a wait for a condition. It can be long, because only failing tests reach it.

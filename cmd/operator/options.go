@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/conclave-dev/conclave/internal/repeatedflag"
+	"github.com/conclave-dev/conclave/internal/system/repeatedflag"
 )
 
 // envNodeImage names the environment variable that sets the default of --node-image.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"regexp"
 
-	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
 )
 
 // These patterns exclude "$", which a kubelet would expand in a pod's variables.

@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 
-	"github.com/conclave-dev/conclave/internal/controller"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster"
 )
 
 // cacheReadiness makes the operator ready once the RaftCluster controller's cache has synced. It also
@@ -23,7 +23,7 @@ type cacheReadiness struct {
 // Start waits for the cache. It implements manager.Runnable.
 func (r *cacheReadiness) Start(ctx context.Context) error {
 	err := wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
-		for _, kind := range controller.CachedKinds() {
+		for _, kind := range raftcluster.CachedKinds() {
 			// GetInformer blocks until the kind has synced, and fails while its CRD is missing.
 			if _, err := r.cache.GetInformer(ctx, kind); err != nil {
 				return false, nil

@@ -9,8 +9,8 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/conclave-dev/conclave/internal/controller"
 	"github.com/conclave-dev/conclave/internal/controller/namespaces"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster"
 	"github.com/conclave-dev/conclave/test/harness"
 )
 
@@ -28,7 +28,7 @@ func TestAwaitScopeStaysLiveDuringOutage(t *testing.T) {
 	address := harness.Address(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	prober := &namespaces.Prober{Client: api, Namespaces: []string{"a"}, ClusterKinds: controller.CachedKinds()}
+	prober := &namespaces.Prober{Client: api, Namespaces: []string{"a"}, ClusterKinds: raftcluster.CachedKinds()}
 	go awaitScope(ctx, prober, address)
 	harness.Until(t, "a retry", func() bool { return requests.Load() >= 2 })
 	for path, want := range map[string]int{"/healthz": 200, "/readyz": 404} {

@@ -23,15 +23,15 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/internal/clusterdns"
-	"github.com/conclave-dev/conclave/internal/controller"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel"
 	"github.com/conclave-dev/conclave/internal/controller/configexport"
 	"github.com/conclave-dev/conclave/internal/controller/configset"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	"github.com/conclave-dev/conclave/internal/controller/lease"
 	"github.com/conclave-dev/conclave/internal/controller/namespaces"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
+	"github.com/conclave-dev/conclave/internal/system/clusterdns"
 )
 
 // serve runs the operator until ctx ends, or its permitted namespaces change. The operator then restarts, instead of
@@ -60,7 +60,7 @@ func serve(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	prober := &namespaces.Prober{Client: api, Namespaces: o.namespaces, ClusterKinds: controller.CachedKinds()}
+	prober := &namespaces.Prober{Client: api, Namespaces: o.namespaces, ClusterKinds: raftcluster.CachedKinds()}
 	scope := awaitScope(ctx, prober, o.healthAddress)
 	if ctx.Err() != nil {
 		return nil
@@ -104,8 +104,8 @@ func newManager(
 ) (manager.Manager, error) {
 	mgr, err := ctrl.NewManager(kubeconfig, ctrl.Options{
 		Scheme:                 api.Scheme(),
-		Cache:                  controller.CacheOptions(scope.Clusters),
-		Client:                 controller.ClientOptions(),
+		Cache:                  raftcluster.CacheOptions(scope.Clusters),
+		Client:                 raftcluster.ClientOptions(),
 		Metrics:                server.Options{BindAddress: o.metricsAddress},
 		HealthProbeBindAddress: o.healthAddress,
 	})
@@ -158,13 +158,13 @@ func addFinalizerGuard(mgr manager.Manager, api client.WithWatch, o options) err
 
 // addControllers registers the controllers of all four resource kinds, and the RaftClusters' metrics.
 func addControllers(mgr manager.Manager, o options, scope namespaces.Scope) error {
-	members := controller.NewHTTPMembers()
-	reconciler := &controller.Reconciler{
+	members := raftcluster.NewHTTPMembers()
+	reconciler := &raftcluster.Reconciler{
 		Client:       mgr.GetClient(),
 		Live:         mgr.GetAPIReader(),
 		Members:      members,
 		Stores:       members,
-		Contacts:     controller.NewHTTPContacts(),
+		Contacts:     raftcluster.NewHTTPContacts(),
 		Events:       mgr.GetEventRecorder("conclave-operator"),
 		DefaultImage: o.nodeImage,
 		OwnNamespace: o.ownNamespace,
@@ -174,7 +174,7 @@ func addControllers(mgr manager.Manager, o options, scope namespaces.Scope) erro
 
 		ConfigNamespaces: scope.Config,
 	}
-	tuning := controller.Options{Concurrency: o.concurrency, JWKSURL: o.jwksURL, MaxConcurrentUpgrades: o.maxUpgrades}
+	tuning := raftcluster.Options{Concurrency: o.concurrency, JWKSURL: o.jwksURL, MaxConcurrentUpgrades: o.maxUpgrades}
 	if err := reconciler.SetupWithManager(mgr, tuning); err != nil {
 		return fmt.Errorf("set up the controller: %w", err)
 	}
@@ -192,7 +192,7 @@ func addControllers(mgr manager.Manager, o options, scope namespaces.Scope) erro
 		configchannel.Setup(mgr, shared, checks)); err != nil {
 		return fmt.Errorf("set up the configuration controllers: %w", err)
 	}
-	if err := controller.RegisterMetrics(mgr); err != nil {
+	if err := raftcluster.RegisterMetrics(mgr); err != nil {
 		return fmt.Errorf("register the metrics: %w", err)
 	}
 	return nil

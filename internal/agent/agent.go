@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/agent/verdict"
-	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // This file validates the configuration that the store has rendered, and converts it for the program.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/conclave-dev/conclave/internal/atomicfile"
+	"github.com/conclave-dev/conclave/internal/system/atomicfile"
 )
 
 const (

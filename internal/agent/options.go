@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // Options are the flags and arguments of "conclave agent", whose help describes them.

@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/httpserver"
+	"github.com/conclave-dev/conclave/internal/system/httpserver"
 )
 
 // probeFailuresMax is the number of consecutive failed probes that reject a document.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/httpserver"
+	"github.com/conclave-dev/conclave/internal/system/httpserver"
 )
 
 const (

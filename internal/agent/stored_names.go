@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // The format env is for shells, so it turns the name cluster.name of a dotenv file into cluster_name. A program that

@@ -12,7 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/conclave-dev/conclave/internal/format/yamlscalar"
+	"github.com/conclave-dev/conclave/internal/document/yamlscalar"
 )
 
 // indentMax limits the width of indent.

@@ -5,8 +5,8 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // This file checks the sizes and names of NAME=value lines, before they become a program's environment.

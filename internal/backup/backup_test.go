@@ -15,7 +15,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func must[T any](value T, err error) T {

@@ -9,7 +9,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 // maxIdentityFileBytes limits how much of an identity file is read.

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/node/audit"
-	"github.com/conclave-dev/conclave/internal/node/gate"
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
-	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/node/serving/audit"
+	"github.com/conclave-dev/conclave/internal/node/serving/gate"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/test/harness"
 )

@@ -12,7 +12,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/agent"
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/releasename"
+	"github.com/conclave-dev/conclave/internal/contract/releasename"
 )
 
 const agentHelp = `Keep a file, a directory or a program's variables equal to the keys under a prefix.

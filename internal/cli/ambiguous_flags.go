@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/conclave-dev/conclave/internal/repeatedflag"
+	"github.com/conclave-dev/conclave/internal/system/repeatedflag"
 )
 
 // This file refuses the flags that the parser would accept with another meaning than the user's.

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/repeatedflag"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/system/repeatedflag"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // twoValues returns two values that a flag accepts.

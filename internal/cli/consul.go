@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/consulapi"
+	"github.com/conclave-dev/conclave/internal/cli/consulapi"
 )
 
 const consulHelp = `Serve Consul's KV API, so that Consul's clients and tools read and write the store.

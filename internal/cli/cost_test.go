@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 	wide "github.com/conclave-dev/conclave/test/harness/widestore"
-	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // A costRow is a small command, and what its cost may grow with. That cost includes the member's. In the line and the

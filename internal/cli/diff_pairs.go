@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/format/filepatch"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/filepatch"
 )
 
 // Each environment has another name for an overlay that is named for its layer, such as prod/application-prod.yaml. So

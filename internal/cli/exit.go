@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/backup"
 	"github.com/conclave-dev/conclave/internal/backup/repository"
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/cli/kubectl"
 	"github.com/conclave-dev/conclave/internal/cli/login"
 	"github.com/conclave-dev/conclave/internal/cli/members"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // frozenEndpoint returns an endpoint that accepts connections and never answers.

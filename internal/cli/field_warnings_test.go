@@ -15,14 +15,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/format/exchange"
+	"github.com/conclave-dev/conclave/internal/exchange"
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
-// The table's changes also run through the console, in test/console/warnings.test.js, and through a ConfigSet, in
+// The table's changes also run through the console, in test/e2e/console/warnings.test.js, and through a ConfigSet, in
 // internal/controller/configsync/warnings_test.go.
-const fieldWarningsTable = "../format/layered/testdata/field_warnings.json"
+const fieldWarningsTable = "../document/layered/testdata/field_warnings.json"
 
 // fieldChange is a row of that table. The channel prod has the layers base/, eu/ and prod/.
 type fieldChange struct {
@@ -310,7 +310,7 @@ func TestEveryWayToWriteIsInTheTable(t *testing.T) {
 	}
 	visit(rootCommand(&command.Env{Program: command.Program{Getenv: func(string) string { return "" }}}))
 
-	text, err := os.ReadFile("../node/httpapi/openapi.json")
+	text, err := os.ReadFile("../node/serving/httpapi/openapi.json")
 	var openAPI struct{ Paths map[string]map[string]any }
 	if err != nil || json.Unmarshal(text, &openAPI) != nil || len(openAPI.Paths) == 0 {
 		t.Fatalf("can't read the routes: %v", err)

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/remedy"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
 )
 
 func TestGuessedCommandsGetAHint(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // numberedLines is a source with the keys k/0000, k/0001, ... and one JSON-escaped text.

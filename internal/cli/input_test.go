@@ -11,7 +11,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 // savedForms writes text as Windows programs and people save it, and returns the files.

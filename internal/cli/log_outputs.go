@@ -16,8 +16,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -15,9 +15,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // opsNode is the operations port of a node whose answers the test sets.

@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/format/filepatch"
-	"github.com/conclave-dev/conclave/internal/format/layered"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/filepatch"
+	"github.com/conclave-dev/conclave/internal/document/layered"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // This file finds the mistakes of a patch that may only show next to the base of an overlay.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/releasename"
+	"github.com/conclave-dev/conclave/internal/contract/releasename"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 

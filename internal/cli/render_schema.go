@@ -9,10 +9,10 @@ import (
 	"os"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/format/exchange"
-	"github.com/conclave-dev/conclave/internal/format/schemalint"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/schemalint"
+	"github.com/conclave-dev/conclave/internal/exchange"
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // checkRender validates the JSON form of a document against --schema. It pins the

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/pkg/config/document"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // A settingsFile has a value, or "", for each field of each section. Section 0 is the top level.

@@ -8,11 +8,11 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/node/gate"
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/internal/node/serving/gate"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // eagerLeader begins the first step when asked for progress, and completes at the first pass.

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/format/exchange"
-	"github.com/conclave-dev/conclave/internal/format/schemalint"
-	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/internal/document/schemalint"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
+	"github.com/conclave-dev/conclave/internal/exchange"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 

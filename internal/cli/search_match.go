@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
 )
 
 // This file finds a text in one key. The command searches by itself, because a node compares only stored bytes.

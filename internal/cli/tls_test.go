@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 )
 
 // writePEM writes one block into a file of dir, and returns the file's name.

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/springboot"
-	"github.com/conclave-dev/conclave/internal/format/textfile"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/internal/springboot"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 // This file finds characters that come with text pasted from a web page or word processor, such as a no-break space.

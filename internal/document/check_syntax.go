@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
-	"github.com/conclave-dev/conclave/internal/format/textfile"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/plain"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/jsonpointer"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 // The syntax checks differ in which parser a value must satisfy:

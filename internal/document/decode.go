@@ -3,11 +3,11 @@ package document
 import (
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
-	"github.com/conclave-dev/conclave/internal/format/textfile"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/plain"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/jsonpointer"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 // One strict reader parses values for schemas, patches and renders, so they agree on meaning and limits. It walks

@@ -6,7 +6,7 @@
 //   - Size, depth and validation steps are limited, and a Workspace limits memory.
 //   - A value that a format can't carry is refused by key, never altered.
 //   - Where a framework would read a merged file unlike its sources, the render warns.
-//     test/frameworks checks this against the frameworks.
+//     test/e2e/frameworks checks this against the frameworks.
 //
 // What it never does: it does no I/O, loads no remote schema, and quotes no value
 // in an error.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/conclave-dev/conclave/internal/format/flatfile"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/flatfile"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
 )
 
 // This file handles what is special about .env files in a merge: variables can refer to each other, and parsers

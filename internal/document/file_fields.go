@@ -1,6 +1,6 @@
 package document
 
-import "github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
+import "github.com/conclave-dev/conclave/internal/document/internal/docmodel"
 
 // Field is a scalar of a file, as the file's readers get it.
 type Field struct {

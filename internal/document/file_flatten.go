@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
 )
 
 // This file writes a merged tree as properties or variables, with one line for each scalar. For example, {db:

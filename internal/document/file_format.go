@@ -3,8 +3,8 @@ package document
 import (
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/textfile"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 // FileFormat returns the format in which RenderFile reads a source, or "" if it has no fields.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/conclave-dev/conclave/internal/format/springboot"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/springboot"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
 )
 
 // Frameworks such as Spring Boot merge configuration files by their own rules. This file finds the places where
@@ -18,7 +18,7 @@ import (
 // [c] over hosts: [a, b] gives [c], but .NET merges lists by index and would see [c, b].
 
 // These warnings say that a framework would read the merged file differently from the separate sources.
-// test/frameworks checks them against the real frameworks.
+// test/e2e/frameworks checks them against the real frameworks.
 const (
 	unmerged           = ", or deliver the files unmerged"
 	warnSpellings      = "another source spells this field differently, so both stay; spell and nest it alike in all sources"

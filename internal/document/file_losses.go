@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/jsonpointer"
 )
 
 // This file answers the questions that a check asks about a merge before its sources are written. A render's

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/pkg/config/document"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 var inputTime = flag.Duration("input-time", time.Minute, "the time that one input of FuzzBoundedWork may take")

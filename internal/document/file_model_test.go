@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/pkg/config/document"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // modelField is a scalar, list or null at a path. The model of a file is a list of them.

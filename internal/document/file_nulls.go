@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
 )
 
 // In a merge of files, a null normally deletes the earlier field: "pool: null" in prod/app.yaml removes the pool of

@@ -4,9 +4,9 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/conclave-dev/conclave/internal/format/yamlscalar"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/yamlscalar"
 )
 
 // This file answers questions about a merged file without encoding it.

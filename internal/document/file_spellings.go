@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/springboot"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/springboot"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
 )
 
 // This file makes an override take effect although its source spells the setting differently from the base, as with

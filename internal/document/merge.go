@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/textfile"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/plain"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 // A layer is the keys under one prefix, such as base/ or prod/. The first layer is the base, and the others are

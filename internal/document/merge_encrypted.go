@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
 )
 
 const (

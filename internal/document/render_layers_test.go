@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/pkg/config/document"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // flatModel is merge patch without recursion or trees. It maps each path to its

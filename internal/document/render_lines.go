@@ -9,8 +9,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/conclave-dev/conclave/internal/format/flatfile"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/flatfile"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
 )
 
 // flatFormats are the formats with one assignment per key. An error completes a

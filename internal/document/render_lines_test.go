@@ -15,8 +15,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/pkg/config/document"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // fragments are special to at least one reader.

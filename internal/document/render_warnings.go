@@ -8,10 +8,10 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/conclave-dev/conclave/internal/format/textfile"
-	"github.com/conclave-dev/conclave/internal/remedy"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/plain"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 // The causes of warnings. Each completes a sentence that starts with the key. "use key" refers to the render's

@@ -1,6 +1,6 @@
 package document
 
-import "github.com/conclave-dev/conclave/pkg/config/document/internal/revert"
+import "github.com/conclave-dev/conclave/internal/document/internal/revert"
 
 // MergeRevert undoes one revision of a file with a three-way merge. It takes the file before the revision, after
 // the revision and at present, and keeps the later changes, comments and layout. An error says why the merge is

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
+	"github.com/conclave-dev/conclave/internal/document/internal/plain"
 )
 
 func TestSmallValueGetsFewStepsToLocateViolations(t *testing.T) {

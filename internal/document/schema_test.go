@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/pkg/config/document"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // compile returns a schema that is known to be good.

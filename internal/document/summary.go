@@ -1,6 +1,6 @@
 package document
 
-import "github.com/conclave-dev/conclave/pkg/config/document/internal/summary"
+import "github.com/conclave-dev/conclave/internal/document/internal/summary"
 
 // MaxSummaryValueBytes is the size of the largest value whose content a summary describes: 32 KiB.
 const MaxSummaryValueBytes = summary.MaxValueBytes

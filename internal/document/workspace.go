@@ -3,9 +3,9 @@ package document
 import (
 	"bytes"
 
-	"github.com/conclave-dev/conclave/internal/format/textfile"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 // Reserve reserves memory for one step of work on a document, such as parsing it. The caller calls release after

@@ -13,8 +13,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/conclave-dev/conclave/internal/format/skipsyntax"
-	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/internal/document/skipsyntax"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 // This file reads ConfigSets from manifests, so that conclave check can find mistakes without a cluster. A

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/conclave-dev/conclave/internal/format/schemalint"
-	"github.com/conclave-dev/conclave/internal/format/textfile"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/schemalint"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 // This file reads and applies a ConfigSet's spec.schemas, for both the operator and conclave check.

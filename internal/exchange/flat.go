@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/flatfile"
+	"github.com/conclave-dev/conclave/internal/document/flatfile"
 )
 
 // This file imports the formats with one assignment for each key: .env files, Docker's env-files and Java

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/textfile"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 // readNested splits a JSON or YAML object into one key per leaf: {"db":{"pool":8}} gives the key db/pool. It

@@ -28,7 +28,7 @@ func (s crdSchema) collectFields(path string, fields map[string][]string) {
 
 func TestResourceFieldsMatchCRDs(t *testing.T) {
 	for kind, got := range resourceFields {
-		text, err := os.ReadFile("../../../config/crd/conclave.dev_" + strings.ToLower(kind) + "s.yaml")
+		text, err := os.ReadFile("../../config/crd/conclave.dev_" + strings.ToLower(kind) + "s.yaml")
 		if err != nil {
 			t.Fatal(err)
 		}

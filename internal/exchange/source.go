@@ -6,7 +6,7 @@ import (
 	"io"
 	"io/fs"
 
-	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
 )
 
 // MaxValueBytes is the size of the largest value that a node accepts.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestAnImportRefusesTheKeysAndTypesThatNodesRefuse(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/format/textfile"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 func TestCheckKeyReportsWhatNodesRefuse(t *testing.T) {

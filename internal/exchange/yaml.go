@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/conclave-dev/conclave/internal/format/yamlscalar"
+	"github.com/conclave-dev/conclave/internal/document/yamlscalar"
 )
 
 // JSONToYAML converts JSON to YAML and keeps the order of fields.

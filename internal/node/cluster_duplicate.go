@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/atomicfile"
-	"github.com/conclave-dev/conclave/internal/node/cluster"
+	"github.com/conclave-dev/conclave/internal/node/ops/cluster"
+	"github.com/conclave-dev/conclave/internal/system/atomicfile"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 	"github.com/conclave-dev/conclave/pkg/raft/wire"

@@ -9,15 +9,15 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/node/disk"
-	"github.com/conclave-dev/conclave/internal/node/peers"
-	"github.com/conclave-dev/conclave/internal/node/replicator"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/node/member/disk"
+	"github.com/conclave-dev/conclave/internal/node/member/peers"
+	"github.com/conclave-dev/conclave/internal/node/member/replicator"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestIsUnknownPeer(t *testing.T) {

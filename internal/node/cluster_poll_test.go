@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
 )
 
 func TestEveryNodeDescribesEveryMember(t *testing.T) {

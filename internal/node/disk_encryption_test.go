@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/internal/diskkey"
-	"github.com/conclave-dev/conclave/internal/node/replicator"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/node/member/replicator"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
+	"github.com/conclave-dev/conclave/internal/trust/diskkey"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func writeKeys(t *testing.T, path string, keys ...diskkey.Key) {

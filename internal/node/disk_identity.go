@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 

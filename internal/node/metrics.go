@@ -8,9 +8,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"github.com/conclave-dev/conclave/internal/node/collect"
-	"github.com/conclave-dev/conclave/internal/node/limits"
-	"github.com/conclave-dev/conclave/internal/node/metric"
+	"github.com/conclave-dev/conclave/internal/node/ops/collect"
+	"github.com/conclave-dev/conclave/internal/node/serving/limits"
+	"github.com/conclave-dev/conclave/internal/system/metric"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"

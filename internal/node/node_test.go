@@ -17,11 +17,11 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/conclave-dev/conclave/internal/node/cluster"
+	"github.com/conclave-dev/conclave/internal/node/ops/cluster"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

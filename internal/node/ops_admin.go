@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/node/adminerror"
-	"github.com/conclave-dev/conclave/internal/node/replicator"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/node/member/replicator"
+	"github.com/conclave-dev/conclave/internal/node/ops/adminerror"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/node/replicator"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/node/member/replicator"
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 

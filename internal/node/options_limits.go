@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/conclave-dev/conclave/internal/sizing"
+	"github.com/conclave-dev/conclave/internal/contract/sizing"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 

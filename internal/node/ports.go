@@ -6,12 +6,12 @@ import (
 	"os"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/node/clientport"
-	"github.com/conclave-dev/conclave/internal/node/cluster"
 	"github.com/conclave-dev/conclave/internal/node/console"
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
-	"github.com/conclave-dev/conclave/internal/node/opsapi"
-	"github.com/conclave-dev/conclave/internal/node/tour"
+	"github.com/conclave-dev/conclave/internal/node/console/tour"
+	"github.com/conclave-dev/conclave/internal/node/ops/cluster"
+	"github.com/conclave-dev/conclave/internal/node/ops/opsapi"
+	"github.com/conclave-dev/conclave/internal/node/serving/clientport"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
 )
 
 // portOptions returns the options of the node's ports.

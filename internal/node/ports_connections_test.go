@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/node/clientport"
+	"github.com/conclave-dev/conclave/internal/node/serving/clientport"
 )
 
 // The test fills the operations port with connections that send nothing, or never finish their headers.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/cluster"
-	"github.com/conclave-dev/conclave/internal/node/settings"
+	"github.com/conclave-dev/conclave/internal/node/ops/cluster"
+	"github.com/conclave-dev/conclave/internal/node/ops/settings"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 	"github.com/conclave-dev/conclave/pkg/raft/transport"
 )

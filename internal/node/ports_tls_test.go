@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/pki"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/trust/pki"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // sendWithClient sends a request and returns the status and the body, or the error instead of the body.

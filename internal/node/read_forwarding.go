@@ -6,9 +6,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/conclave-dev/conclave/internal/node/cluster"
-	"github.com/conclave-dev/conclave/internal/node/forward"
-	"github.com/conclave-dev/conclave/internal/node/metric"
+	"github.com/conclave-dev/conclave/internal/node/ops/cluster"
+	"github.com/conclave-dev/conclave/internal/node/serving/forward"
+	"github.com/conclave-dev/conclave/internal/system/metric"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )

@@ -6,11 +6,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/node/metric"
-	"github.com/conclave-dev/conclave/internal/node/peers"
-	"github.com/conclave-dev/conclave/internal/node/replicator"
-	"github.com/conclave-dev/conclave/internal/node/staleness"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/node/member/peers"
+	"github.com/conclave-dev/conclave/internal/node/member/replicator"
+	"github.com/conclave-dev/conclave/internal/node/member/staleness"
+	"github.com/conclave-dev/conclave/internal/system/metric"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/wire"

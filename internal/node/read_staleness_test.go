@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/replicator"
-	"github.com/conclave-dev/conclave/internal/node/staleness"
+	"github.com/conclave-dev/conclave/internal/node/member/replicator"
+	"github.com/conclave-dev/conclave/internal/node/member/staleness"
 )
 
 func TestReportedStalenessNamesHungDiskOfCurrentMember(t *testing.T) {

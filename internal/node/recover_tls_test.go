@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/pki"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/trust/pki"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // The test recovers one of three nodes with certificates for the new cluster, once at startup and once manually.

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/conclave-dev/conclave/internal/node/replicator"
+	"github.com/conclave-dev/conclave/internal/node/member/replicator"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/internal/node/rollout/driver"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // channelReaders are readers of the channel live that reject the value "bad".

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // pollLikeCurl reads a URL as a shell loop would, until ctx ends. It rejects a document that names localhost, and

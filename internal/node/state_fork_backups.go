@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/conclave-dev/conclave/internal/backup"
-	"github.com/conclave-dev/conclave/internal/node/disk"
+	"github.com/conclave-dev/conclave/internal/node/member/disk"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 

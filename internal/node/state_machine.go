@@ -4,8 +4,8 @@ import (
 	"io"
 	"sync"
 
-	"github.com/conclave-dev/conclave/internal/node/capacity"
-	"github.com/conclave-dev/conclave/internal/node/memory"
+	"github.com/conclave-dev/conclave/internal/node/member/memory"
+	"github.com/conclave-dev/conclave/internal/node/ops/capacity"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
 )

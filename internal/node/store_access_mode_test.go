@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
-	"github.com/conclave-dev/conclave/internal/node/replicator"
-	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/node/member/replicator"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity/identitytest"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
+	"github.com/conclave-dev/conclave/internal/trust/pki"
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 

@@ -7,6 +7,6 @@
 // The package never reads a clock, a file or the network, and never verifies a
 // signature. A Policy is immutable, so any number of goroutines may use it.
 //
-// pkg/config stores the documents, internal/node/httpapi asks for decisions, and
+// pkg/config stores the documents, internal/node/serving/httpapi asks for decisions, and
 // clients use the types to edit documents.
 package access

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/atomicfile"
+	"github.com/conclave-dev/conclave/internal/system/atomicfile"
 )
 
 // CopyBytesMax limits an encoded Copy.

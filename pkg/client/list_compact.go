@@ -9,7 +9,7 @@ import (
 
 const (
 	// compactPageType is the media type of a page with lengths and raw bytes, which takes a fraction of JSON's time to
-	// decode. internal/node/httpapi/routes_keys_compact.go defines the format.
+	// decode. internal/node/serving/httpapi/routes_keys_compact.go defines the format.
 	compactPageType = "application/vnd.conclave.page.v1"
 	// acceptedPageTypes is the Accept header of a list request. It includes JSON, which is the default of
 	// the API, and so what callers' test doubles send.

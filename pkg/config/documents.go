@@ -1,6 +1,6 @@
 package config
 
-import "github.com/conclave-dev/conclave/pkg/config/document"
+import "github.com/conclave-dev/conclave/internal/document"
 
 // This file connects the store to package document, which parses, validates, patches and renders values. A
 // render combines many keys into one file.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
 	"github.com/conclave-dev/conclave/pkg/config/internal/machine"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/feature"
+	"github.com/conclave-dev/conclave/internal/contract/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // sizedLog returns an empty log at a feature level, with a history limit that may be below the usual minimum.

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/node/limits"
-	"github.com/conclave-dev/conclave/internal/sizing"
+	"github.com/conclave-dev/conclave/internal/contract/sizing"
+	"github.com/conclave-dev/conclave/internal/node/serving/limits"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // The tests in this file compare the warning of delete --prefix, which package sizing computes, with what the store

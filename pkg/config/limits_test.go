@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/feature"
+	"github.com/conclave-dev/conclave/internal/contract/feature"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"

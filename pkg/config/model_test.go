@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/feature"
+	"github.com/conclave-dev/conclave/internal/contract/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // steps is the number of commands in a model test.

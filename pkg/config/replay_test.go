@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 )
 

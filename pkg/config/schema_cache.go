@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"sync"
 
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
 )
 
 // Limits of a SchemaCache. A compiled schema takes some ten times the memory

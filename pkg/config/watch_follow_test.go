@@ -14,7 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // follow returns a follower that the test closes at its end.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"weak"
 
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 func TestAFullMemberRefusesWritesBeforeProposing(t *testing.T) {

@@ -13,10 +13,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 	"github.com/conclave-dev/conclave/pkg/raft/transport"
+	"github.com/conclave-dev/conclave/test/harness/rafttest"
 )
 
 // Three members replicate an account over TCP, and then add a fourth member.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 
-	"github.com/conclave-dev/conclave/internal/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/test/harness/rafttest"
 )
 
 // This driver runs a one-member cluster until it has applied a command. With more

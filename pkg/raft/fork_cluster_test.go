@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/test/harness/rafttest"
 )
 
 // forkCluster drives three cores with disks in memory. Every step takes no time.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/rafttest"
+	"github.com/conclave-dev/conclave/test/harness/rafttest"
 )
 
 // TestParkingStories replays scenarios in which members' states differ. Each file is meant to be read. go test

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/rafttest"
+	"github.com/conclave-dev/conclave/test/harness/rafttest"
 )
 
 // TestScenes replays the twenty-five scenes that walk through Raft. Each file is meant to be read. go test -run

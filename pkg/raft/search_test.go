@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // TestSearch explores the states of real cores breadth first, so a failure prints a shortest path.

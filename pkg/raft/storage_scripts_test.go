@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/rafttest"
+	"github.com/conclave-dev/conclave/test/harness/rafttest"
 )
 
 // TestStorageStories replays scenarios in which disks lose their log, fill up or hang. Each file is meant to be

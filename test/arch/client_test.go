@@ -10,7 +10,7 @@ import (
 // In a user's module, go mod tidy downloads the modules that the tests of each imported package need.
 func TestClientTestsNeedOnlySmallModules(t *testing.T) {
 	list := exec.Command("go", "list", "-deps", "-test", "-f", "{{with .Module}}{{if not .Main}}{{.Path}}{{end}}{{end}}",
-		"./pkg/client", "./pkg/access", "./internal/atomicfile")
+		"./pkg/client", "./pkg/access", "./internal/system/atomicfile")
 	list.Dir = "../.."
 	output, err := list.Output()
 	if err != nil {

@@ -19,12 +19,12 @@ func TestOnlyPackageFeatureNumbersTheLevels(t *testing.T) {
 		isLevelNumber := isLiteral && literal.Kind == token.INT && literal.Value != "0"
 		text := types.ExprString(name)
 		if isLevelNumber && levelName.MatchString(text) && text != "gzipLevel" {
-			t.Errorf("%s: %s meets the number %s; use a name of internal/feature", tree.position(name), text, literal.Value)
+			t.Errorf("%s: %s meets the number %s; use a name of internal/contract/feature", tree.position(name), text, literal.Value)
 		}
 	}
 	for _, f := range tree.Files {
 		isProduct := strings.HasPrefix(f.Path, "internal/") || strings.HasPrefix(f.Path, "pkg/")
-		if !isProduct || f.Test() || f.Dir == "internal/feature" {
+		if !isProduct || f.Test() || f.Dir == "internal/contract/feature" {
 			continue
 		}
 		for node := range ast.Preorder(f.syntax) {

@@ -17,7 +17,7 @@ func TestOnlyLayeredKnowsTheBase(t *testing.T) {
 	tree := load(t)
 	for _, f := range tree.Files {
 		isProduct := strings.HasPrefix(f.Path, "internal/") || strings.HasPrefix(f.Path, "pkg/")
-		if !isProduct || f.Test() || f.Dir == "internal/format/layered" {
+		if !isProduct || f.Test() || f.Dir == "internal/document/layered" {
 			continue
 		}
 		for node := range ast.Preorder(f.syntax) {

@@ -95,7 +95,7 @@ func resolves(tree fs.FS, link string, anchorsByPage map[string][]string) bool {
 func brokenLinks(t *testing.T, tree fs.FS) (broken []string, followed int) {
 	t.Helper()
 	skipped := []string{
-		".git", "bin", "data", "dist", "test/console/node_modules", "test/arch/links_test.go", releasedLinks,
+		".git", "bin", "data", "dist", "test/e2e/console/node_modules", "test/arch/links_test.go", releasedLinks,
 	}
 	sources := []string{"", ".md", ".go", ".mod", ".sh", ".yaml", ".yml", ".json", ".tpl", ".txt"}
 	anchorsByPage := map[string][]string{}

@@ -10,16 +10,16 @@ func TestRulesKeepIOAndTheClockOutOfThePlanner(t *testing.T) {
 	for source, want := range map[string]string{
 		`import "context"`: "never import context",
 		`import "sigs.k8s.io/controller-runtime/pkg/client"`:                 "never import sigs.k8s.io",
-		`import "example.org/m/internal/admin"; var c admin.Client`:          "never use ./internal/admin.Client",
+		`import "example.org/m/internal/contract/admin"; var c admin.Client`: "never use ./internal/admin.Client",
 		`import "time"; var now = time.Now`:                                  "never use time.Now",
 		`import m "k8s.io/apimachinery/pkg/apis/meta/v1"; var now = m.Now()`: "v1.Now",
 		`import . "time"`: "dot-import time",
-		`import "time"; var late = o.Now.After(time.Time{})`:        "",
-		`import "example.org/m/internal/admin"; var s admin.Status`: "",
+		`import "time"; var late = o.Now.After(time.Time{})`:                 "",
+		`import "example.org/m/internal/contract/admin"; var s admin.Status`: "",
 	} {
 		root := t.TempDir()
 		write(t, filepath.Join(root, "go.mod"), "module example.org/m\n")
-		write(t, filepath.Join(root, "internal/controller/plan/plan.go"), "package plan\n"+source)
+		write(t, filepath.Join(root, "internal/controller/raftcluster/plan/plan.go"), "package plan\n"+source)
 		tree, err := Load(root)
 		if err != nil {
 			t.Fatal(err)

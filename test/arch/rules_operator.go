@@ -9,8 +9,8 @@ import "slices"
 // configControllerRule is the rule for the controllers that read and write a store's keys.
 var configControllerRule = Rule{
 	May: slices.Concat([]string{"std", "./api/v1", "./pkg/access", "./pkg/client",
-		"./pkg/config/document", "./internal/controller/configsync", "./internal/controller/lease",
-		"./internal/controller/resources", "./internal/format/exchange", "./internal/pki", "./internal/remedy"},
+		"./internal/document", "./internal/controller/configsync", "./internal/controller/lease",
+		"./internal/controller/raftcluster/resources", "./internal/exchange", "./internal/trust/pki", "./internal/contract/remedy"},
 		kubernetes, prometheus),
 	Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
 }
@@ -27,24 +27,24 @@ var controlPlane = Rules{
 			{project, "users of the resource types shouldn't have to build the project"},
 		},
 	},
-	"internal/controller/resources": {
+	"internal/controller/raftcluster/resources": {
 		May: []string{
-			"std", "./api/v1", "./internal/pki", "k8s.io/api/...", "k8s.io/apimachinery/...",
+			"std", "./api/v1", "./internal/trust/pki", "k8s.io/api/...", "k8s.io/apimachinery/...",
 			"k8s.io/utils/...", "sigs.k8s.io/yaml",
 		},
 		Never: []Ban{
 			{
 				[]string{"k8s.io/client-go/...", "sigs.k8s.io/controller-runtime/..."},
-				"builders are pure: the same spec gives the same objects, and internal/controller sends them",
+				"builders are pure: the same spec gives the same objects, and internal/controller/raftcluster sends them",
 			},
 			{[]string{"context", "time"}, "builders are pure: nothing in an object depends on when it was built"},
 		},
 	},
-	"internal/controller/plan": {
+	"internal/controller/raftcluster/plan": {
 		May: []string{"bytes", "cmp", "crypto/sha256", "encoding/hex", "encoding/json",
 			"errors", "fmt", "maps", "reflect", "slices",
-			"strconv", "strings", "time", "./api/v1", "./internal/controller/resources", "./internal/admin", "./internal/pki",
-			"./internal/sizing", "k8s.io/api/...", "k8s.io/apimachinery/pkg/api/...", "k8s.io/apimachinery/pkg/apis/meta/...",
+			"strconv", "strings", "time", "./api/v1", "./internal/controller/raftcluster/resources", "./internal/contract/admin", "./internal/trust/pki",
+			"./internal/contract/sizing", "k8s.io/api/...", "k8s.io/apimachinery/pkg/api/...", "k8s.io/apimachinery/pkg/apis/meta/...",
 			"k8s.io/apimachinery/pkg/runtime", "k8s.io/apimachinery/pkg/types",
 			"k8s.io/apimachinery/pkg/labels", "k8s.io/apimachinery/pkg/util/version", "k8s.io/utils/ptr",
 			"github.com/robfig/cron/v3"},
@@ -58,8 +58,8 @@ var controlPlane = Rules{
 			},
 		},
 		NeverUses: []NameBan{
-			{"./internal/admin", "Client", decidesOnly},
-			{"./internal/pki", "Open|Store", decidesOnly},
+			{"./internal/contract/admin", "Client", decidesOnly},
+			{"./internal/trust/pki", "Open|Store", decidesOnly},
 			{"github.com/robfig/cron/v3", "New", noClock},
 			{"fmt", "(Print|Scan).*", decidesOnly},
 			{"time", "Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTicker|NewTimer|LoadLocation", noClock},
@@ -68,28 +68,28 @@ var controlPlane = Rules{
 	},
 	"internal/controller/configchannel/decision": {
 		May: []string{"cmp", "fmt", "slices", "strings", "time", "unicode", "./api/v1", "./pkg/client",
-			"./internal/controller/retry", "./internal/remedy", "k8s.io/apimachinery/...", "k8s.io/utils/ptr"},
+			"./internal/controller/retry", "./internal/contract/remedy", "k8s.io/apimachinery/...", "k8s.io/utils/ptr"},
 		NeverUses: []NameBan{{"./pkg/client", "Client|New", decidesOnly}, {"time", "Now|Since|Until|Sleep|After", noClock}},
 	},
 	"internal/controller/configchannel": {
 		May: slices.Concat(configControllerRule.May,
-			[]string{"./internal/controller/configchannel/decision", "./internal/format/filepatch"},
-			[]string{"./internal/format/layered"}),
+			[]string{"./internal/controller/configchannel/decision", "./internal/document/filepatch"},
+			[]string{"./internal/document/layered"}),
 		Never: configControllerRule.Never,
 	},
-	"internal/controller": {
-		May: slices.Concat([]string{"std", "./api/v1", "./internal/controller/resources",
-			"./internal/admin", "./internal/pki", "./internal/controller/lease",
-			"./internal/controller/declared", "./pkg/access", "./pkg/client",
-			"./internal/controller/plan", "./internal/controller/silence", "./internal/diskkey"},
+	"internal/controller/raftcluster": {
+		May: slices.Concat([]string{"std", "./api/v1", "./internal/controller/raftcluster/resources",
+			"./internal/contract/admin", "./internal/trust/pki", "./internal/controller/lease",
+			"./internal/controller/raftcluster/declared", "./pkg/access", "./pkg/client",
+			"./internal/controller/raftcluster/plan", "./internal/controller/raftcluster/silence", "./internal/trust/diskkey"},
 			kubernetes, prometheus, goroutines),
 		Never: []Ban{
 			{slices.Concat(consensus, storePackages), remoteOnly},
 			{badger, remoteOnly},
 		},
 	},
-	"internal/controller/declared": {
-		May: []string{"std", "./api/v1", "./internal/controller/plan", "./pkg/access", "./pkg/client",
+	"internal/controller/raftcluster/declared": {
+		May: []string{"std", "./api/v1", "./internal/controller/raftcluster/plan", "./pkg/access", "./pkg/client",
 			"k8s.io/apimachinery/pkg/api/resource"},
 		Never: []Ban{{slices.Concat(consensus, storePackages, badger), remoteOnly}},
 	},
@@ -106,17 +106,17 @@ var controlPlane = Rules{
 	"internal/crdschema": {
 		May: []string{"std", "sigs.k8s.io/yaml"},
 	},
-	"internal/controller/silence": {
-		May:   []string{"std", "./internal/admin"},
+	"internal/controller/raftcluster/silence": {
+		May:   []string{"std", "./internal/contract/admin"},
 		Never: []Ban{{kubernetes, "the benchmark of broken members runs it without Kubernetes"}},
 	},
 	"internal/controller/configsync": {
-		May:   append([]string{"./internal/syncwave"}, configControllerRule.May...),
+		May:   append([]string{"./internal/contract/syncwave"}, configControllerRule.May...),
 		Never: configControllerRule.Never,
 	},
 	"internal/controller/configset": {
 		May: slices.Concat(configControllerRule.May,
-			[]string{"./internal/controller/retry", "./internal/trialrule", "./internal/format/filepatch"}),
+			[]string{"./internal/controller/retry", "./internal/contract/trialrule", "./internal/document/filepatch"}),
 		Never: configControllerRule.Never,
 	},
 	"internal/controller/configexport": {
@@ -144,7 +144,7 @@ var controlPlane = Rules{
 	"internal/controller/configexport/trial": {
 		May: []string{"cmp", "crypto/sha256", "encoding/json", "errors", "fmt", "maps", "path",
 			"slices", "strconv", "strings", "time", "./api/v1", "./pkg/client",
-			"./internal/controller/configexport/stamp", "./internal/trialrule", "k8s.io/api/...",
+			"./internal/controller/configexport/stamp", "./internal/contract/trialrule", "k8s.io/api/...",
 			"k8s.io/apimachinery/pkg/api/...", "k8s.io/apimachinery/pkg/apis/meta/...",
 			"k8s.io/apimachinery/pkg/util/intstr", "k8s.io/utils/ptr", "./internal/controller/retry"},
 		Never: []Ban{{[]string{"k8s.io/client-go/...", "sigs.k8s.io/controller-runtime/...", "context"}, decidesOnly}},
@@ -155,8 +155,8 @@ var controlPlane = Rules{
 		},
 	},
 	"cmd/operator": {
-		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/controller", "./api/v1",
-			"./internal/controller/namespaces", "./internal/controller/lease", "./internal/controller/resources",
+		May: slices.Concat([]string{"std", "./internal/system/buildinfo", "./internal/controller/raftcluster", "./api/v1",
+			"./internal/controller/namespaces", "./internal/controller/lease", "./internal/controller/raftcluster/resources",
 			"./internal/controller/configsync", "./internal/controller/configset", "./internal/controller/configexport",
 			"./internal/controller/configchannel", "golang.org/x/crypto/x509roots/fallback"}, kubernetes, commands, prometheus),
 		Never: []Ban{{badger, remoteOnly}, {consensus, remoteOnly}},

@@ -9,32 +9,32 @@ import "slices"
 // testSupport has the rules for packages that only tests use. The rules of shipped packages don't allow
 // importing them.
 var testSupport = Rules{
-	"internal/rafttest": {
+	"test/harness/rafttest": {
 		May: slices.Concat([]string{"std", "./pkg/raft", "./pkg/raft/replica", "./pkg/raft/wire",
-			"github.com/cockroachdb/datadriven", "./internal/raftscript"}, goroutines),
+			"github.com/cockroachdb/datadriven", "./pkg/raft/raftscript"}, goroutines),
 		Never: []Ban{{network, oneTransport}, {badger, oneStorage}, {storePackages, notTheStore}},
 	},
 	"pkg/config/internal/statetest": {
 		May: slices.Concat([]string{"std", "./pkg/access", "./pkg/config", "github.com/klauspost/compress/s2"},
 			layers("logcmd", "machine")),
 	},
-	"internal/controller/fixture": {
+	"internal/controller/raftcluster/fixture": {
 		May: []string{
-			"std", "./api/v1", "./internal/admin", "k8s.io/api/...", "k8s.io/apimachinery/...", "k8s.io/utils/ptr",
+			"std", "./api/v1", "./internal/contract/admin", "k8s.io/api/...", "k8s.io/apimachinery/...", "k8s.io/utils/ptr",
 		},
 		Never: []Ban{{[]string{"./internal/controller/..."}, "the tests of those packages import it"}},
 	},
-	"test/sim": {
+	"test/sim/cluster": {
 		May: slices.Concat([]string{"std", "./pkg/raft", "./pkg/raft/replica",
-			"./internal/rafttest", "./pkg/config", "./test/e2e/history",
-			"./pkg/access", "./internal/feature"}, goroutines),
+			"./test/harness/rafttest", "./pkg/config", "./test/e2e/history",
+			"./pkg/access", "./internal/contract/feature"}, goroutines),
 		Never: []Ban{{network, "the network is simulated"}, {badger, "the disk is simulated"}},
 	},
-	"test/sim/mutants": {
+	"test/sim/cluster/mutants": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "it runs the simulator on patched source; an imported package would be unpatched"}},
 	},
-	"test/fleet": {
+	"test/sim/fleet": {
 		May: []string{"std", "./api/v1", "./internal/agent/verdict", "./internal/controller/configchannel/decision",
 			"./internal/controller/configexport/trial",
 			"./internal/controller/configexport/stamp", "./internal/node/rollout/readertable", "./internal/node/rollout",
@@ -46,11 +46,11 @@ var testSupport = Rules{
 		Never: []Ban{{project, "it holds only the folders of the end-to-end tests"}},
 	},
 	"test/e2e/process": {
-		May:   []string{"std", "./internal/admin", "./pkg/client", "./test/e2e/history"},
+		May:   []string{"std", "./internal/contract/admin", "./pkg/client", "./test/e2e/history"},
 		Never: []Ban{{slices.Concat(consensus, badger), "an end-to-end test sees what a user sees"}},
 	},
 	"test/e2e/kube": {
-		May: slices.Concat([]string{"std", "./api/v1", "./internal/admin", "./pkg/client", "./test/e2e/history"},
+		May: slices.Concat([]string{"std", "./api/v1", "./internal/contract/admin", "./pkg/client", "./test/e2e/history"},
 			kubernetes),
 		Never: []Ban{{slices.Concat(consensus, badger), "an end-to-end test sees what a user sees"}},
 	},
@@ -66,17 +66,17 @@ var testSupport = Rules{
 		May:   []string{"std", "./pkg/client", "./test/e2e/history"},
 		Never: []Ban{{kubernetes, "the writer is an application like any other"}},
 	},
-	"test/gray": {
-		May: []string{"std", "./internal/admin", "./internal/controller/silence", "./internal/pki", "./pkg/client",
+	"test/measure/gray": {
+		May: []string{"std", "./internal/contract/admin", "./internal/controller/raftcluster/silence", "./internal/trust/pki", "./pkg/client",
 			"./test/e2e/history", "golang.org/x/sys/unix"},
 		Never: []Ban{{slices.Concat(consensus, badger, nodePackages), "a benchmark sees what a user sees"}},
 	},
-	"test/faulttable": {
+	"test/client/faulttable": {
 		May:   []string{"std", "./pkg/client"},
 		Never: []Ban{{nodePackages, "the table must also run in earlier releases, so it needs only the client"}},
 	},
-	"test/figures": {May: []string{"std"}},
-	"test/frameworks": {
+	"test/measure/figures": {May: []string{"std"}},
+	"test/e2e/frameworks": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "it holds only tests"}},
 	},
@@ -85,41 +85,41 @@ var testSupport = Rules{
 		Never: []Ban{{slices.Concat(consensus, storePackages), "a compatibility test sees what a user sees"}},
 	},
 	"test/compat/release": {
-		May:   []string{"std", "./test/tier"},
+		May:   []string{"std", "./test/harness/tier"},
 		Never: []Ban{{product, "the release is built from its own source"}},
 	},
-	"test/harness":        {May: []string{"std", "./pkg/config", "./test/tier"}},
-	"test/harness/bubble": {May: []string{"std", "./test/tier"}},
-	"test/tier": {
+	"test/harness":        {May: []string{"std", "./pkg/config", "./test/harness/tier"}},
+	"test/harness/bubble": {May: []string{"std", "./test/harness/tier"}},
+	"test/harness/tier": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "the tests of every package import it"}},
 	},
-	"test/tier/runner": {
-		May:   []string{"std", "./test/tier"},
+	"test/harness/tier/runner": {
+		May:   []string{"std", "./test/harness/tier"},
 		Never: []Ban{{product, "it must report on a product that doesn't compile"}},
 	},
 	"test/harness/solonode/...": {
-		May: []string{"std", "./internal/node/httpapi", "./internal/node/rollout/readertable", "./pkg/config",
+		May: []string{"std", "./internal/node/serving/httpapi", "./internal/node/rollout/readertable", "./pkg/config",
 			"./test/harness/..."},
 	},
 	"test/harness/oldstore": {
-		May: []string{"std", "./internal/feature", "./pkg/config", "./pkg/raft", "./pkg/raft/badgerlog"},
+		May: []string{"std", "./internal/contract/feature", "./pkg/config", "./pkg/raft", "./pkg/raft/badgerlog"},
 	},
 	"test/harness/widestore": {
-		May: []string{"std", "./internal/node/httpapi", "./internal/node/identity", "./pkg/access", "./pkg/config",
-			"./test/harness/...", "./test/tier"},
+		May: []string{"std", "./internal/node/serving/httpapi", "./internal/node/serving/identity", "./pkg/access", "./pkg/config",
+			"./test/harness/...", "./test/harness/tier"},
 	},
 	"test/client": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "it holds only tests"}},
 	},
 	"test/harness/s3": {
-		May:   []string{"std", "./test/harness", "./test/tier"},
+		May:   []string{"std", "./test/harness", "./test/harness/tier"},
 		Never: []Ban{{product, "it only builds and starts an S3 server"}},
 	},
-	"internal/node/identity/identitytest": {
-		May:   []string{"std", "./internal/admin", "github.com/go-jose/go-jose/v4/..."},
-		Never: []Ban{{[]string{"./internal/node/identity"}, "the tests of that package import it"}},
+	"internal/node/serving/identity/identitytest": {
+		May:   []string{"std", "./internal/contract/admin", "github.com/go-jose/go-jose/v4/..."},
+		Never: []Ban{{[]string{"./internal/node/serving/identity"}, "the tests of that package import it"}},
 	},
 	"test/harness/kubesim": {
 		May:   []string{"std", "k8s.io/api/...", "k8s.io/apimachinery/...", "k8s.io/utils/ptr"},
@@ -129,7 +129,7 @@ var testSupport = Rules{
 		May:   []string{"std", "sigs.k8s.io/yaml"},
 		Never: []Ban{{project, "it reads queries, and the tests of node and operator import it"}},
 	},
-	"test/dist": {
+	"test/e2e/dist": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "it runs the programs as users get them"}},
 	},

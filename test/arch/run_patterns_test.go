@@ -14,7 +14,7 @@ var (
 	testName = regexp.MustCompile(`^(Test|Benchmark|Fuzz)`)
 	// runFlag captures the top-level pattern of -run or -bench, in a shell command or a list of Go strings.
 	runFlag = regexp.MustCompile(`[\s"]-(?:test\.)?(?:run|bench)(?:", |[ =])["']?(\^?[A-Z][\w|]*\$?)`)
-	// packageArgument captures the directory of an argument such as ./test/sim.
+	// packageArgument captures the directory of an argument such as ./test/sim/cluster.
 	packageArgument = regexp.MustCompile(`go test .*?\./([\w/]*\w)`)
 	// testMention captures a test that a page names.
 	testMention = regexp.MustCompile("`((?:Test|Benchmark|Fuzz)[A-Z]\\w+)")
@@ -25,7 +25,7 @@ func TestRunPatternsMatchTests(t *testing.T) {
 	texts := readCommandSources(t)
 	checked := 0
 	for file, text := range texts {
-		if file == "test/tier/runner/runner_test.go" {
+		if file == "test/harness/tier/runner/runner_test.go" {
 			continue // its patterns select tests of a sample module
 		}
 		for line := range strings.Lines(text) {

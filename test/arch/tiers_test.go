@@ -18,7 +18,7 @@ func TestOnlyPackageTierSkipsATest(t *testing.T) {
 	tree := load(t)
 	for _, f := range tree.Files {
 		isTestCode := f.Test() || strings.HasPrefix(f.Dir, "test/")
-		if !isTestCode || f.Dir == "test/tier" {
+		if !isTestCode || f.Dir == "test/harness/tier" {
 			continue
 		}
 		for node := range ast.Preorder(f.syntax) {

@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // recordReads saves the successful responses to some reads, without the store's revision.

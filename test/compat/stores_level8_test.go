@@ -1,6 +1,6 @@
 package compat
 
-import "github.com/conclave-dev/conclave/internal/feature"
+import "github.com/conclave-dev/conclave/internal/contract/feature"
 
 // writeLevel8Scenario sets, keeps and removes layers, and returns the requests that show the result.
 func (n *node) writeLevel8Scenario(namespace string) []request {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/feature"
+	"github.com/conclave-dev/conclave/internal/contract/feature"
 )
 
 // writeBeforeLevel9 gives a store releases that a later raise to level 9 makes share their versions.

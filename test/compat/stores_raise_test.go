@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/feature"
+	"github.com/conclave-dev/conclave/internal/contract/feature"
 )
 
 // raisedAnswers returns the recorded exchanges as the store must answer them after the raise to feature.MinLevel.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 )
 
 // hashIndex is the first log index at which every release keeps its state hash.

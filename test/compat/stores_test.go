@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/feature"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/contract/feature"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 const (

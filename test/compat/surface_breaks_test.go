@@ -101,7 +101,7 @@ func TestCheckCatchesBreaksInDocuments(t *testing.T) {
 			{`"maximum": 100`, `"maximum": 50`, "changed: values.concurrency"},
 		}},
 		values: {chartFacts, []edit{{"keep: true", "keep: false", "changed: values.crd.keep default"}}},
-		"internal/node/httpapi/openapi.json": {clientPortFacts, []edit{
+		"internal/node/serving/httpapi/openapi.json": {clientPortFacts, []edit{
 			{`"/v1/txn"`, `"/v1/transaction"`, "removed: /v1/txn POST"},
 			{`"pruned"`, `"compacted"`, "removed: error pruned 410"},
 			{`"dry-run"`, `"dryRun"`, "PUT query dry-run"},
@@ -109,7 +109,7 @@ func TestCheckCatchesBreaksInDocuments(t *testing.T) {
 		"docs/reference/metrics.md": {metricFacts, []edit{{"`conclave_ready`", "`conclave_up`", "removed: conclave_ready"}}},
 	} {
 		root := t.TempDir()
-		for _, needed := range []string{schema, values, "internal/controller/doc.go"} {
+		for _, needed := range []string{schema, values, "internal/controller/raftcluster/doc.go"} {
 			writeFile(t, filepath.Join(root, needed), readFile(t, "../..", needed))
 		}
 		tryEdits(t, readFile(t, "../..", file), func(text string, _ facts) facts {

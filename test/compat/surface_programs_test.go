@@ -169,7 +169,7 @@ func opsPortFacts(t *testing.T, root string) facts {
 		f.addMatches("route "+path, `(\w+)`, n.send(n.ops, request{Method: "OPTIONS", Path: path}).Header["Allow"])
 	}
 	f.addMatches("error", `(?:Code\w*(?::| +=) +|Reason\w+: +\{(?:\s*code: +)?)"([a-z_]*[a-z])"`, source)
-	f.addMatches("field", `json:"(\w+)`, goSource(t, root, "internal/admin"))
+	f.addMatches("field", `json:"(\w+)`, goSource(t, root, "internal/contract/admin"))
 	return f
 }
 

@@ -146,10 +146,10 @@ func chartFacts(t *testing.T, root string) facts {
 	return f
 }
 
-// clientPortFacts describes the client port. Tests of internal/node/httpapi keep the
+// clientPortFacts describes the client port. Tests of internal/node/serving/httpapi keep the
 // OpenAPI document equal to the handler's routes and error codes.
 func clientPortFacts(t *testing.T, root string) facts {
-	f, api := facts{}, readDocument(t, root, "internal/node/httpapi/openapi.json")
+	f, api := facts{}, readDocument(t, root, "internal/node/serving/httpapi/openapi.json")
 	for name, schema := range object(api, "components", "schemas") {
 		f.addSchema("schema "+name, object(schema), false)
 	}

@@ -1,7 +1,7 @@
 #!/bin/sh
 # kube.sh [ROW] runs the rows of TestKube. It needs the programs of `make build bin/writer bin/kube`.
 #
-# It starts a Kubernetes of test/kube, and removes it again whatever happens. A named row uses
+# It starts a Kubernetes of test/harness/kube, and removes it again whatever happens. A named row uses
 # the Kubernetes of `make kube-up` if that is up, and leaves it so.
 #
 #   ROW or ROW|ROW   runs only these rows, whatever their tier
@@ -39,7 +39,7 @@ trap clean_up EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-# build_test compiles the test into a binary, which needs no network. The Kubernetes of test/kube has none.
+# build_test compiles the test into a binary, which needs no network. The Kubernetes of test/harness/kube has none.
 build_test() {
 	go test -c -vet=off -o bin/e2e.test ./test/e2e/kube
 }

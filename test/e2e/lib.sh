@@ -7,7 +7,7 @@ skip() {
 	exit 0
 }
 
-# kube_lacks prints in one line what this machine lacks for Conclave on a Kubernetes of test/kube.
+# kube_lacks prints in one line what this machine lacks for Conclave on a Kubernetes of test/harness/kube.
 # It prints nothing if all is there.
 kube_lacks() {
 	if [ "$(uname -s)" != Linux ]; then

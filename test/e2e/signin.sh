@@ -1,6 +1,6 @@
 #!/bin/sh
-# signin.sh runs test/console/keycloak.js against a real Keycloak: with a local node, and with
-# the image on a Kubernetes of test/kube. It needs the programs of `make build bin/kube`.
+# signin.sh runs test/e2e/console/keycloak.js against a real Keycloak: with a local node, and with
+# the image on a Kubernetes of test/harness/kube. It needs the programs of `make build bin/kube`.
 set -eu
 cd "$(dirname "$0")/../.."
 . test/e2e/lib.sh
@@ -27,7 +27,7 @@ if [ $# = 1 ]; then
 		kill -0 $keycloak || { tail bin/keycloak.log; exit 1; }
 		sleep 1
 	done
-	node --test --test-reporter=spec test/console/keycloak.js
+	node --test --test-reporter=spec test/e2e/console/keycloak.js
 	exit
 fi
 

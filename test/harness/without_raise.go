@@ -28,7 +28,7 @@ var buildWithoutRaise = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	original := filepath.Join(root, "internal", "node", "settings", "raise.go")
+	original := filepath.Join(root, "internal", "node", "ops", "settings", "raise.go")
 	source, err := os.ReadFile(original)
 	if err != nil {
 		return "", err

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, readdirSync } from 'node:fs';
 import { after, test } from 'node:test';
-import { launch } from '../../test/console/harness/browser.js';
+import { launch } from '../../test/e2e/console/harness/browser.js';
 
 const SITE = new URL('../../bin/site/html/', import.meta.url);
 const browser = await launch();

@@ -11,7 +11,7 @@ runs:
   steps:
     - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       shell: bash
-    # The Makefile and test/kube take their pinned programs from conda-forge.
+    # The Makefile and test/harness/kube take their pinned programs from conda-forge.
     - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
@@ -22,7 +22,7 @@ runs:
           ~/.cache/go-build
           ~/.cache/conclave
           ~/.cache/conclave-kube
-        key: debian-${{ inputs.cache }}-${{ hashFiles('**/go.sum', 'test/compat/release/release.go', 'test/kube/install.go') }}
+        key: debian-${{ inputs.cache }}-${{ hashFiles('**/go.sum', 'test/compat/release/release.go', 'test/harness/kube/install.go') }}
         restore-keys: |
           debian-${{ inputs.cache }}-
           debian-

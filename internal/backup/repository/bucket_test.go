@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/test/harness/s3"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // behindProxy returns a repository for endpoint. Whatever host it names, every

@@ -10,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/conclave-dev/conclave/internal/atomicfile"
+	"github.com/conclave-dev/conclave/internal/system/atomicfile"
 )
 
 // folder implements storage in a local directory.

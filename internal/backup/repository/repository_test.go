@@ -16,7 +16,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/backup"
 	"github.com/conclave-dev/conclave/test/harness/s3"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"os"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/backup"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 )
 
 func bootstrapCommand(b *backupEnv) *cobra.Command {

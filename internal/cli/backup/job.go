@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/backup/repository"
 	"github.com/conclave-dev/conclave/internal/cli/members"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/cli/members"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 )
 
 // statusTimeout limits the wait for the nodes' applied indexes.

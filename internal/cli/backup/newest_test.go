@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 )
 
 func TestNewestFirstComparesOneCluster(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/backup"
 	"github.com/conclave-dev/conclave/internal/backup/repository"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 )
 
 const (

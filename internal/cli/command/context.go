@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/atomicfile"
-	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/cli/login"
+	"github.com/conclave-dev/conclave/internal/system/atomicfile"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
 )
 
 const contextsBytesMax = 1 << 20

@@ -12,8 +12,8 @@ import (
 
 	"github.com/aymanbagabas/go-udiff/lcs"
 
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // This file helps a diff to show changes that are hard to see: binary data, invisible characters, and small

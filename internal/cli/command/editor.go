@@ -8,7 +8,7 @@ import (
 	"os"
 	"os/exec"
 
-	"github.com/conclave-dev/conclave/internal/format/exchange"
+	"github.com/conclave-dev/conclave/internal/exchange"
 )
 
 // RunEditor writes value to file, runs the editor on it, and returns the result.

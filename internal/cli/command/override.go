@@ -1,9 +1,9 @@
 package command
 
 import (
-	"github.com/conclave-dev/conclave/internal/format/effective"
-	"github.com/conclave-dev/conclave/internal/format/layered"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/effective"
+	"github.com/conclave-dev/conclave/internal/document/layered"
 )
 
 // FindOverride is effective.FindOverride for a command, which names no field of a key that env hides.

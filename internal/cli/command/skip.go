@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/conclave-dev/conclave/internal/format/exchange"
-	"github.com/conclave-dev/conclave/internal/format/skipsyntax"
+	"github.com/conclave-dev/conclave/internal/document/skipsyntax"
+	"github.com/conclave-dev/conclave/internal/exchange"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/remedy"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 

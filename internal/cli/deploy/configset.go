@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/conclave-dev/conclave/internal/cli/kubectl"
-	"github.com/conclave-dev/conclave/internal/format/exchange"
+	"github.com/conclave-dev/conclave/internal/exchange"
 )
 
 // A ConfigSet is a Kubernetes resource that declares keys, inline or from ConfigMaps and Secrets. Its status may

@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/cli/kubectl"
 	"github.com/conclave-dev/conclave/internal/cli/rollouts"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
 )
 
 // This file is the wait command. It polls a ConfigSet, the Kubernetes resource that declares keys, until the

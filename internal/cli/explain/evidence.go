@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/cli/kubectl"
-	"github.com/conclave-dev/conclave/internal/exportmeta"
+	"github.com/conclave-dev/conclave/internal/contract/exportmeta"
 )
 
 // This file proves which content a container has. Kubernetes keeps no earlier version of a ConfigMap or Secret, the

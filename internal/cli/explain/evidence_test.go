@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/exportmeta"
+	"github.com/conclave-dev/conclave/internal/contract/exportmeta"
 )
 
 var (

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // newService returns a pod whose last release changed DB_POOL from 8 to 2, in revision 5.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/cli/kubectl"
-	"github.com/conclave-dev/conclave/internal/exportmeta"
+	"github.com/conclave-dev/conclave/internal/contract/exportmeta"
 )
 
 // These names are copied from api/v1, which the command line doesn't link.

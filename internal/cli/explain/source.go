@@ -11,11 +11,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/exportmeta"
-	"github.com/conclave-dev/conclave/internal/format/flatfile"
-	"github.com/conclave-dev/conclave/internal/releasename"
+	"github.com/conclave-dev/conclave/internal/contract/exportmeta"
+	"github.com/conclave-dev/conclave/internal/contract/releasename"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/flatfile"
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // source is the keys that an export, an import or a reader takes from the store, and how they are rendered. It

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/atomicfile"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/system/atomicfile"
 )
 
 const (

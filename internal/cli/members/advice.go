@@ -7,8 +7,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 )
 
 // advice says what to do about the error of a members command.

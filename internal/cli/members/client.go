@@ -9,8 +9,8 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 )
 
 const (

@@ -3,8 +3,8 @@ package members
 import (
 	"fmt"
 
-	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 )
 
 // IdentityOf returns the cluster identity in the status of the node at url.

@@ -3,7 +3,7 @@ package protect
 import (
 	"slices"
 
-	"github.com/conclave-dev/conclave/internal/trialrule"
+	"github.com/conclave-dev/conclave/internal/contract/trialrule"
 )
 
 // pvc is the part of a PersistentVolumeClaim that a plan depends on.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
+	"github.com/conclave-dev/conclave/internal/document/jsonpointer"
 )
 
 //go:embed templates

@@ -1,6 +1,6 @@
 package protect
 
-import "github.com/conclave-dev/conclave/internal/syncwave"
+import "github.com/conclave-dev/conclave/internal/contract/syncwave"
 
 // Argo CD applies a sync wave only after all objects of the earlier waves are healthy. A workload needs its exports'
 // copies, and an export needs its workloads, so they must all be in the same wave.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/format/effective"
-	"github.com/conclave-dev/conclave/internal/format/filepatch"
+	"github.com/conclave-dev/conclave/internal/document/effective"
+	"github.com/conclave-dev/conclave/internal/document/filepatch"
 )
 
 // This file prints the changes of a preview: all of them for --dry-run, and otherwise about one screen.

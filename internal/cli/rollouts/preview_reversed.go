@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/conclave-dev/conclave/internal/format/effective"
+	"github.com/conclave-dev/conclave/internal/document/effective"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/layered"
+	"github.com/conclave-dev/conclave/internal/document/layered"
 )
 
 // checkSchemaCoverage catches an overlay that escapes the schemas by a typo. The schema of base/app.yaml validates

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/layered"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/layered"
 )
 
 // This file applies the rules for the start of a rollout. The stored keys stand in for the stable release. The rules

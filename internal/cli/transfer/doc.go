@@ -1,5 +1,5 @@
 // Package transfer holds the commands import and export. Package cli adds them to the tree. The
-// file formats are in internal/format/exchange.
+// file formats are in internal/exchange.
 //
 // Every write of an import is conditional on the keys as they were read.
 //

@@ -12,7 +12,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
 )
 
 // replyBytesMax bounds how much of a reply is read. The status of the largest

@@ -3,7 +3,7 @@ package admin_test
 import (
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 )
 
 func follower(matchIndex uint64, silenceMillis int64) admin.Member {

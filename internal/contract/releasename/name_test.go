@@ -3,7 +3,7 @@ package releasename_test
 import (
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/releasename"
+	"github.com/conclave-dev/conclave/internal/contract/releasename"
 )
 
 func TestChannelOf(t *testing.T) {

@@ -6,6 +6,6 @@
 //
 // It never imports another package of the project.
 //
-// internal/node/httpapi appends the advice. internal/cli and internal/consulapi replace it with advice about
+// internal/node/serving/httpapi appends the advice. internal/cli and internal/cli/consulapi replace it with advice about
 // their own flags. The node, the operator and the command line all write and recognize the other texts.
 package remedy

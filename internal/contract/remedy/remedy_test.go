@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/remedy"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/pkg/access"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 func TestAuthorsAreThoseOfAnAssertion(t *testing.T) {

@@ -8,5 +8,5 @@
 // It never reads the machine. The caller supplies the limits.
 //
 // internal/node calls it to size its buffers and a new store, and
-// internal/controller/plan to explain settings that don't fit.
+// internal/controller/raftcluster/plan to explain settings that don't fit.
 package sizing

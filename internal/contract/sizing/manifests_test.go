@@ -12,7 +12,7 @@ import (
 func TestShippedVolumesHoldAStore(t *testing.T) {
 	volumeSize := regexp.MustCompile(`storage:(?:\s|#.*|\{)*size: (\w+)`)
 	for _, pattern := range []string{"charts/conclave/templates/tests/*", "config/samples/*.yaml", "docs/*/*.md"} {
-		files, _ := filepath.Glob(filepath.Join("..", "..", pattern))
+		files, _ := filepath.Glob(filepath.Join("..", "..", "..", pattern))
 		volumes := 0
 		for _, file := range files {
 			text, err := os.ReadFile(file)

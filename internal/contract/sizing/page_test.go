@@ -8,7 +8,7 @@ import (
 )
 
 func TestTheSizingTablesAreCurrent(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operate/sizing.md")
+	page, err := os.ReadFile("../../../docs/operate/sizing.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,8 +8,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/contract/exportmeta"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
-	"github.com/conclave-dev/conclave/internal/exportmeta"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 

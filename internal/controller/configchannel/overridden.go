@@ -9,8 +9,8 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
-	"github.com/conclave-dev/conclave/internal/format/filepatch"
-	"github.com/conclave-dev/conclave/internal/format/layered"
+	"github.com/conclave-dev/conclave/internal/document/filepatch"
+	"github.com/conclave-dev/conclave/internal/document/layered"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
-	"github.com/conclave-dev/conclave/internal/remedy"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/document"
 	store "github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // This file reads an export's source from the store, and converts it into the entries of a ConfigMap or Secret.

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
-	"github.com/conclave-dev/conclave/internal/remedy"
+	"github.com/conclave-dev/conclave/internal/document"
 	store "github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // A store node normally renders an export's content. But for the format Files without source.keys, the operator

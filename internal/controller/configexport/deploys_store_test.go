@@ -10,8 +10,8 @@ import (
 	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/contract/feature"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
-	"github.com/conclave-dev/conclave/internal/feature"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	store "github.com/conclave-dev/conclave/pkg/client"

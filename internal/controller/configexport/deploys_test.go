@@ -21,7 +21,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 var (

@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/conclave-dev/conclave/internal/contract/exportmeta"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/podread"
-	"github.com/conclave-dev/conclave/internal/exportmeta"
 )
 
 // The repair of an edited copy restarts nothing. But a container that started before the repair may have read the edit,

@@ -20,9 +20,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/contract/feature"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
-	"github.com/conclave-dev/conclave/internal/feature"
 	store "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness/kubesim"
 )

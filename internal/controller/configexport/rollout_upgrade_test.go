@@ -6,7 +6,7 @@ import (
 	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // upgradeOperator starts a new operator on statuses with only the fields that 0.4.0 wrote.

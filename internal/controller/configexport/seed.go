@@ -15,12 +15,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/contract/exportmeta"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/copystate"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/podread"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/verdict"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
-	"github.com/conclave-dev/conclave/internal/exportmeta"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 

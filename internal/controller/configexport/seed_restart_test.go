@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/conclave-dev/conclave/internal/exportmeta"
+	"github.com/conclave-dev/conclave/internal/contract/exportmeta"
 	"github.com/conclave-dev/conclave/test/harness/kubesim"
 )
 

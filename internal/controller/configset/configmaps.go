@@ -9,7 +9,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
-	"github.com/conclave-dev/conclave/internal/format/exchange"
+	"github.com/conclave-dev/conclave/internal/exchange"
 )
 
 // hasSources reports whether a ConfigSet takes keys from ConfigMaps or Secrets.

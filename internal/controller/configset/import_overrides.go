@@ -12,7 +12,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
-	"github.com/conclave-dev/conclave/internal/format/filepatch"
+	"github.com/conclave-dev/conclave/internal/document/filepatch"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	store "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // This file simulates one shared change among 200 services, all with default settings. The importer's decision, the

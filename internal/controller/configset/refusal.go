@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
-	"github.com/conclave-dev/conclave/internal/format/skipsyntax"
-	"github.com/conclave-dev/conclave/internal/remedy"
+	"github.com/conclave-dev/conclave/internal/document/skipsyntax"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -13,10 +13,10 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
-	"github.com/conclave-dev/conclave/internal/format/exchange"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/exchange"
 	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // This file compares spec.schemas with the store. The store doesn't say who attached a schema, so

@@ -12,8 +12,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/contract/syncwave"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
-	"github.com/conclave-dev/conclave/internal/syncwave"
 )
 
 // channelIn returns the delivery of a channel. state is that of its rollout, followed by any of the words changed,

@@ -13,7 +13,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // environments is a fixture with the ConfigChannels staging and prod, and one ConfigSet that waits for prod.

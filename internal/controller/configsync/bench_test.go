@@ -157,7 +157,7 @@ func (w *waves) importsNotCurrent() any {
 }
 
 // measureCost returns a function that reports what the operator and the member have used since this call, and their
-// peak memory. test/bench reads these metrics by their units.
+// peak memory. test/measure/bench reads these metrics by their units.
 func (s *fixture) measureCost(b *testing.B, operator int) (report func()) {
 	member := s.nodes[0].PID()
 	operatorCPU, memberCPU := cpuMillis(b, operator), cpuMillis(b, member)

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/remedy"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	store "github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func (s *fixture) setQuota(bytes int64) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	store "github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // TestChannelRetriesWithdrawnRelease reports as an export whose password is committed before the database takes it.

@@ -6,7 +6,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/feature"
+	"github.com/conclave-dev/conclave/internal/contract/feature"
 )
 
 func TestAdmitAwaitsTheDeclaredRules(t *testing.T) {

@@ -13,14 +13,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
-	"github.com/conclave-dev/conclave/internal/controller"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel"
 	"github.com/conclave-dev/conclave/internal/controller/configexport"
 	"github.com/conclave-dev/conclave/internal/controller/configset"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 	wide "github.com/conclave-dev/conclave/test/harness/widestore"
-	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // A costRow is a small change, and the resource that the operator then reconciles until it has a reason. The cost
@@ -111,7 +111,7 @@ func (s *fixture) operateManually(store *wide.Store) map[string]func(context.Con
 		return new(net.Dialer).DialContext(ctx, network, strings.TrimPrefix(store.URL, "http://"))
 	}
 	mgr, err := ctrl.NewManager(s.env.Config, ctrl.Options{
-		Cache: controller.CacheOptions(options.Namespaces), Client: controller.ClientOptions(),
+		Cache: raftcluster.CacheOptions(options.Namespaces), Client: raftcluster.ClientOptions(),
 		Metrics:    server.Options{BindAddress: "0"},
 		Controller: config.Controller{SkipNameValidation: new(true)},
 	})

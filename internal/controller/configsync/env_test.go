@@ -29,13 +29,13 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel"
 	"github.com/conclave-dev/conclave/internal/controller/configexport"
 	"github.com/conclave-dev/conclave/internal/controller/configset"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster"
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 const (
@@ -201,7 +201,7 @@ func newOperator(
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
 	mgr, err := ctrl.NewManager(account, ctrl.Options{
-		Cache: controller.CacheOptions(options.Namespaces), Client: controller.ClientOptions(),
+		Cache: raftcluster.CacheOptions(options.Namespaces), Client: raftcluster.ClientOptions(),
 		Metrics:    server.Options{BindAddress: "0"},
 		Controller: config.Controller{SkipNameValidation: new(true)},
 	})

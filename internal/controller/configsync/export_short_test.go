@@ -9,7 +9,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // forceRollout starts a rollout that the store would refuse, so that the exports have to deal with it.

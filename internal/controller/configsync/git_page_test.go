@@ -15,7 +15,7 @@ import (
 
 	store "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // TestGitPagePipeline runs the page's pipeline against two stores. Each has its own operator

@@ -9,7 +9,7 @@ import (
 
 	store "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // conclave purge finds the copies by the reasons that the operator writes.

@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configset"
 	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // newImportFixture has a source that serves "mode: v1", and that the team shop may read.

@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	store "github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func (s *fixture) deployment(name string) *unstructured.Unstructured {

@@ -15,7 +15,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	store "github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // newChartFixture returns a fixture whose store and rules allow trials. Its operator isn't running yet.

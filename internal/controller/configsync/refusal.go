@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/remedy"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 

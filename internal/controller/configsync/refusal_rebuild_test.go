@@ -3,8 +3,8 @@ package configsync_test
 import (
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/remedy"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestRebuildFromGitKeepsTemplateAndForcedChange(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/access"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // recordStoreRequests puts a proxy before the store. Call it before operate. The result returns the routes that the

@@ -9,10 +9,10 @@ import (
 	eventsv1 "k8s.io/api/events/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/conclave-dev/conclave/internal/controller"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster"
 	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestOperatorWithoutCRDsOrPermissions(t *testing.T) {
@@ -21,11 +21,11 @@ func TestOperatorWithoutCRDsOrPermissions(t *testing.T) {
 	s := k.emptyFixture(t)
 	s.grant("rules.yaml")
 	mgr := s.operate(quick, false)
-	clusters := &controller.Reconciler{
-		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Members: controller.NewHTTPMembers(),
+	clusters := &raftcluster.Reconciler{
+		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Members: raftcluster.NewHTTPMembers(),
 		Events: mgr.GetEventRecorder("test"), DefaultImage: "conclave",
 	}
-	must(t, clusters.SetupWithManager(mgr, controller.Options{}))
+	must(t, clusters.SetupWithManager(mgr, raftcluster.Options{}))
 	managesClusterIn := func(namespace string) {
 		s.apply(namespace, s.sample("raftcluster.yaml")[0])
 		eventually(t, "<nil>", func() string {

@@ -5,7 +5,7 @@ import (
 
 	kstatus "github.com/fluxcd/cli-utils/pkg/kstatus/status"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // Without spec.waitFor, a deploy tool sees a failure only if nothing but another spec can end it.

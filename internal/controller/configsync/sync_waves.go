@@ -3,7 +3,7 @@ package configsync
 import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/conclave-dev/conclave/internal/syncwave"
+	"github.com/conclave-dev/conclave/internal/contract/syncwave"
 )
 
 // IsInLaterWave reports whether Argo CD applies a resource only once a ConfigSet is healthy. The wave of a resource in

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/syncwave"
+	"github.com/conclave-dev/conclave/internal/contract/syncwave"
 )
 
 func TestIsInLaterWaveReadsCachedAnnotations(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	store "github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // fieldChange is a row of the table that every way to write runs; see internal/cli/field_warnings_test.go.
@@ -27,7 +27,7 @@ type fieldChange struct {
 
 func TestConfigSetRecordsFieldWarningsOnce(t *testing.T) {
 	tier.Long(t)
-	text, err := os.ReadFile(root + "internal/format/layered/testdata/field_warnings.json")
+	text, err := os.ReadFile(root + "internal/document/layered/testdata/field_warnings.json")
 	must(t, err)
 	var changes []fieldChange
 	must(t, json.Unmarshal(text, &changes))

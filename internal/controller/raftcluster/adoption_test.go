@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"reflect"
@@ -9,8 +9,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/plan"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestAdoptionKeepsTheCAAndTokensOnAnAPIServer(t *testing.T) {

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"os"
@@ -20,7 +20,7 @@ type alertRule struct {
 
 func readAlerts(t *testing.T) []alertRule {
 	t.Helper()
-	file, err := os.ReadFile(filepath.Join("..", "..", "config", "monitoring", "alerts.yaml"))
+	file, err := os.ReadFile(filepath.Join("..", "..", "..", "config", "monitoring", "alerts.yaml"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func readAlerts(t *testing.T) []alertRule {
 // headings.
 func alertSections(t *testing.T) map[string]string {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "troubleshooting.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "troubleshooting.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"encoding/json"
@@ -14,9 +14,9 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
-	"github.com/conclave-dev/conclave/internal/controller/plan"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func readYAML(t *testing.T, path string, into any) {
@@ -31,7 +31,7 @@ func readYAML(t *testing.T, path string, into any) {
 func argoHealth(t *testing.T, kind string, object any) string {
 	t.Helper()
 	var patch corev1.ConfigMap
-	readYAML(t, "../../config/argocd/health.yaml", &patch)
+	readYAML(t, "../../../config/argocd/health.yaml", &patch)
 	text, err := json.Marshal(object)
 	noError(t, err)
 	var decoded any
@@ -68,7 +68,7 @@ func luaValue(state *lua.LState, value any) lua.LValue {
 }
 
 func TestArgoCDHealthOfEveryKind(t *testing.T) {
-	crds, err := filepath.Glob("../../config/crd/*.yaml")
+	crds, err := filepath.Glob("../../../config/crd/*.yaml")
 	if err != nil || len(crds) == 0 {
 		t.Fatal(crds, err)
 	}

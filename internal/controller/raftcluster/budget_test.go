@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"slices"
@@ -8,7 +8,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestEvictionGuardOnAnAPIServer(t *testing.T) {

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"strings"
@@ -13,8 +13,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/pki"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/trust/pki"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestOwnCASignsAndIsCopiedToOtherNamespaces(t *testing.T) {

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"fmt"
@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
 )
 
 // CacheOptions restricts the cache to the operator's objects in the given namespaces, or in all if none is

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"crypto/tls"
@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/internal/trust/pki"
 )
 
 // issued is when the certificates of securedWorld are made.

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestAnUpgradeWithOldValuesAddsTheConfigKinds(t *testing.T) {

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"fmt"
@@ -22,7 +22,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // installation is an API server of a test's own, on which a chart is installed.
@@ -261,7 +261,7 @@ func TestOperatorIsInstalledFromOneFileWithoutHelm(t *testing.T) {
 	i := bareAPIServer(t)
 	file := filepath.Join(t.TempDir(), "install.yaml")
 	program := os.Getenv(helmVariable)
-	mustRun(t, "make", "-C", filepath.Join("..", ".."), "install.yaml",
+	mustRun(t, "make", "-C", filepath.Join("..", "..", ".."), "install.yaml",
 		"IMAGE=r.test:5000/conclave:1.2.3", "INSTALL="+file, "HELM="+program)
 	kubectl := filepath.Join(os.Getenv(assetsVariable), "kubectl")
 	for range 2 {
@@ -273,7 +273,7 @@ func TestOperatorIsInstalledFromOneFileWithoutHelm(t *testing.T) {
 		t.Errorf("the operator runs %s", got)
 	}
 	i.makeCluster()
-	mustRun(t, "make", "-C", filepath.Join("..", ".."), "install.yaml", "INSTALL="+file, "HELM="+program,
+	mustRun(t, "make", "-C", filepath.Join("..", "..", ".."), "install.yaml", "INSTALL="+file, "HELM="+program,
 		"IMAGE=conclave:1", "SET=log.level=warn,rbac.restartWorkloads=true")
 	mustRun(t, kubectl, "apply", "--server-side", "--filename", file)
 	i.get(&operator, "conclave-system", "conclave")
@@ -282,7 +282,7 @@ func TestOperatorIsInstalledFromOneFileWithoutHelm(t *testing.T) {
 		t.Errorf("with SET, the operator has the arguments %s", args)
 	}
 	for _, image := range []string{"conclave", "r.test:5000/conclave", "conclave@sha256:0"} {
-		if output, err := run(t, "make", "-C", filepath.Join("..", ".."), "install.yaml",
+		if output, err := run(t, "make", "-C", filepath.Join("..", "..", ".."), "install.yaml",
 			"IMAGE="+image, "INSTALL="+file+"2", "HELM="+program); err == nil {
 			t.Errorf("IMAGE=%s is taken: %s", image, output)
 		}

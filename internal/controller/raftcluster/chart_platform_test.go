@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"os"
@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // parentChart returns a chart that depends on Conclave's under a name.
@@ -96,7 +96,7 @@ func TestChartInstallsByTheManualAfterTheDemo(t *testing.T) {
 	for _, step := range []struct{ file, tag string }{
 		{"test/e2e/demo.sh", ":demo"}, {"docs/operate/install.md", ":dev"},
 	} {
-		text, err := os.ReadFile(filepath.Join("..", "..", step.file))
+		text, err := os.ReadFile(filepath.Join("..", "..", "..", step.file))
 		if err != nil {
 			t.Fatal(err)
 		}

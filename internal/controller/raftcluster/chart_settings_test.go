@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"path/filepath"
@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestChartCommonLabels(t *testing.T) {

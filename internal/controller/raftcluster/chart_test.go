@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"bytes"
@@ -20,15 +20,15 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // helmVariable names the helm program; without it the one in PATH is used.
 const helmVariable = "HELM"
 
 var (
-	chartDir = filepath.Join("..", "..", "charts", "conclave")
-	crdFile  = filepath.Join("..", "..", "config", "crd", "conclave.dev_raftclusters.yaml")
+	chartDir = filepath.Join("..", "..", "..", "charts", "conclave")
+	crdFile  = filepath.Join("..", "..", "..", "config", "crd", "conclave.dev_raftclusters.yaml")
 )
 
 // helm runs helm on a home of its own and returns what it prints.

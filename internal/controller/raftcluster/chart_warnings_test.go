@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"fmt"
@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // teamsSpec returns the manual's spec for a number of teams. last has the fields of the last team's entry.

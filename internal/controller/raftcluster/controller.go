@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"cmp"
@@ -27,8 +27,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/plan"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
 )
 
 // Reconciler brings RaftClusters to the state that their spec describes. Contacts, OwnNamespace, OwnLabels,

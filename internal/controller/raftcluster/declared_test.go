@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"errors"
@@ -11,7 +11,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // readRules returns a field rules that lets one user read everything.

@@ -1,4 +1,4 @@
-// Package controller reconciles RaftClusters. It does all of the I/O for them;
+// Package raftcluster reconciles RaftClusters. It does all of the I/O for them;
 // package plan makes the decisions.
 //
 // One call of [Reconciler.Reconcile] has four parts:
@@ -27,4 +27,4 @@
 //
 // A reconcile waits a few seconds at most for a member, and reads no keys or values.
 // cmd/operator runs the controller.
-package controller
+package raftcluster

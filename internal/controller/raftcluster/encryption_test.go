@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"encoding/base64"
@@ -13,9 +13,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/plan"
-	"github.com/conclave-dev/conclave/internal/diskkey"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
+	"github.com/conclave-dev/conclave/internal/trust/diskkey"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestTheKeySecretIsReadAndEncryptionCannotBeRemoved(t *testing.T) {

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"bytes"
@@ -31,8 +31,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // assetsVariable names the directory with kube-apiserver and etcd. When it is set
@@ -136,7 +136,7 @@ func (e *environment) startAPIServer() error {
 		}
 	}
 	e.env = &envtest.Environment{
-		CRDDirectoryPaths:        []string{filepath.Join("..", "..", "config", "crd")},
+		CRDDirectoryPaths:        []string{filepath.Join("..", "..", "..", "config", "crd")},
 		ErrorIfCRDPathMissing:    true,
 		ControlPlaneStartTimeout: time.Minute,
 		ControlPlaneStopTimeout:  time.Minute,

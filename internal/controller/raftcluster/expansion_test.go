@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"context"
@@ -23,9 +23,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
-	"github.com/conclave-dev/conclave/internal/controller/plan"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // volumes simulates the provisioner and the kubelets: each call advances an expansion by one stage. It fails the

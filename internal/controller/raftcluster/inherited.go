@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
 )
 
 // inheritMetadata brings spec.inheritedMetadata to the objects that server-side apply can't update.

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"cmp"
@@ -17,8 +17,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/plan"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
 )
 
 // observeJobs reads CronJobs and Jobs live, and only for clusters that use them. A watch would keep an operator

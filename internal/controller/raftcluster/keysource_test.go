@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"encoding/base64"
@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
 )
 
 func TestKeySetMustHoldTheKeyOfTheOperatorsToken(t *testing.T) {

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"os"
@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestTheManualsManifestsAreAdmittedUnderTheRestrictedProfile(t *testing.T) {
@@ -17,7 +17,7 @@ func TestTheManualsManifestsAreAdmittedUnderTheRestrictedProfile(t *testing.T) {
 	mustRun(t, kubectl, "label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted")
 	builtIn := regexp.MustCompile("```yaml\n(apiVersion: (?:networking.k8s.io/)?v1\n[^`]*)```")
 	for _, page := range []string{"backups.md", "platforms.md"} {
-		text, err := os.ReadFile("../../docs/operate/" + page)
+		text, err := os.ReadFile("../../../docs/operate/" + page)
 		noError(t, err)
 		var manifests []string
 		for _, match := range builtIn.FindAllStringSubmatch(string(text), -1) {

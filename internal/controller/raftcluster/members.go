@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"cmp"
@@ -10,12 +10,12 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/clusterdns"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 	"github.com/conclave-dev/conclave/internal/controller/lease"
-	"github.com/conclave-dev/conclave/internal/controller/plan"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
-	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
+	"github.com/conclave-dev/conclave/internal/system/clusterdns"
+	"github.com/conclave-dev/conclave/internal/trust/pki"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"maps"
@@ -22,10 +22,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configset"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	"github.com/conclave-dev/conclave/test/harness/promql"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
-const monitoringDir = "../../config/monitoring"
+const monitoringDir = "../../../config/monitoring"
 
 func noError(t *testing.T, err error) {
 	t.Helper()

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"fmt"
@@ -20,10 +20,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/namespaces"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // watchingInstallation is the chart with watchNamespaces, on an API server without controllers.

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"encoding/json"
@@ -15,9 +15,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
-	"github.com/conclave-dev/conclave/internal/controller/plan"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // publishedKeys returns a read of the signing keys that never gets old, for an operator that can't read them.

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"encoding/json"
@@ -15,8 +15,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // kstatus reports "in progress" while observedGeneration is present and differs
@@ -62,7 +62,7 @@ func TestIDsCanBeLeftToThePlatform(t *testing.T) {
 }
 
 func TestDocumentedAmbientPolicyOpensTheTunnelToMembers(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operate/platforms.md")
+	page, err := os.ReadFile("../../../docs/operate/platforms.md")
 	if err != nil {
 		t.Fatal(err)
 	}

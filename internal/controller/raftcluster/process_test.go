@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"bytes"
@@ -28,8 +28,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/lease"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
 	"github.com/conclave-dev/conclave/test/harness"
 )
 

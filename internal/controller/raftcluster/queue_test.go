@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"errors"
@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 
-	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
 )
 
 // Without a priority in the result, a RaftCluster keeps that of its last event for ever.

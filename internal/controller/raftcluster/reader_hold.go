@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"cmp"
@@ -12,8 +12,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
 )
 
 // A new or restored store may lack the values that the ConfigSets and ConfigChannels ask for. So its members may

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"context"
@@ -17,8 +17,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/plan"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 var errQuota = errors.New("exceeded quota: no more load balancers")

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"fmt"
@@ -10,14 +10,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestARestoredClusterReleasesReadersAfterItsConfigSets(t *testing.T) {
 	tier.CI(t)
 	e := privateAPIServer(t)
 	_, err := envtest.InstallCRDs(e.env.Config, envtest.CRDInstallOptions{
-		Paths: []string{"../../charts/conclave/files/config-crds.yaml"},
+		Paths: []string{"../../../charts/conclave/files/config-crds.yaml"},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"flag"
@@ -10,7 +10,7 @@ import (
 
 	rbacv1 "k8s.io/api/rbac/v1"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // rightsUsedOtherwise lists permissions that are needed although the tests may never use them.

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"os"
@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // fieldSchema is the part of a CRD's schema that decides whether a field can be emptied.
@@ -49,7 +49,7 @@ func TestSchemaAcceptsEmptiedFields(t *testing.T) {
 			check(path+"."+name, child)
 		}
 	}
-	files, err := filepath.Glob("../../config/crd/*.yaml")
+	files, err := filepath.Glob("../../../config/crd/*.yaml")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("found the CRDs %v: %v", files, err)
 	}

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"strings"
@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // fromYAML makes a RaftCluster of a name and the YAML of its spec.

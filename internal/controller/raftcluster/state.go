@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"iter"
@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
 )
 
 // reconcileState holds the results that later reconciles need. The zero value is ready to use. It isn't

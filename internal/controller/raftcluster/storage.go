@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"cmp"
@@ -13,7 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
 )
 
 // This file predicts on which nodes a new member would get a volume. It assumes that a provisioner serves every node.

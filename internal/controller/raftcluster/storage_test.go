@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
-	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
 )
 
 func defaultClass(name, provisioner string) *storagev1.StorageClass {

@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"errors"
@@ -9,7 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
 )
 
 func TestUpgradeSlotTakenSinceObservation(t *testing.T) {

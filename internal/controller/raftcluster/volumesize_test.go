@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"testing"
@@ -10,8 +10,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestRefusedExpansionIsLoweredOnAnAPIServer(t *testing.T) {

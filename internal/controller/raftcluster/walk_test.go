@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"flag"
@@ -12,10 +12,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
-	"github.com/conclave-dev/conclave/internal/controller/plan"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // This file applies random edits and faults to a cluster, and checks that the operator never causes a loss of

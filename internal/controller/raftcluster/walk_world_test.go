@@ -1,4 +1,4 @@
-package controller
+package raftcluster
 
 import (
 	"crypto/sha256"
@@ -19,8 +19,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
 )
 
 // kubeletFinalizer stays on a pod until its node has stopped.

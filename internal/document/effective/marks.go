@@ -6,9 +6,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/conclave-dev/conclave/internal/format/filepatch"
-	"github.com/conclave-dev/conclave/internal/format/layered"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/filepatch"
+	"github.com/conclave-dev/conclave/internal/document/layered"
 )
 
 // Environments share layers such as base/, so a rollout of prod takes along every change that somebody made there.

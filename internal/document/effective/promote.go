@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/filepatch"
-	"github.com/conclave-dev/conclave/internal/format/layered"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/filepatch"
+	"github.com/conclave-dev/conclave/internal/document/layered"
 )
 
 // Promote copies a field from source into target, which is a file of the environment's last layer, and returns the

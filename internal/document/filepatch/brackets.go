@@ -3,7 +3,7 @@ package filepatch
 import (
 	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
 )
 
 // This file edits collections in brackets or braces: all of JSON, YAML's flow style, and TOML's arrays and inline

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
-	"github.com/conclave-dev/conclave/internal/format/listmatch"
+	"github.com/conclave-dev/conclave/internal/document/internal/listmatch"
+	"github.com/conclave-dev/conclave/internal/document/jsonpointer"
 )
 
 // This file compares two trees of JSON, field by field. A nil node is an absent field.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
 )
 
 func TestCompare(t *testing.T) {

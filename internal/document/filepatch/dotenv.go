@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/conclave-dev/conclave/internal/format/flatfile"
+	"github.com/conclave-dev/conclave/internal/document/flatfile"
 )
 
 // This file writes the values of .env files, which have two kinds of readers. Shells and dotenv libraries remove

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/conclave-dev/conclave/internal/format/listmatch"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/internal/listmatch"
 )
 
 // patchNested patches a JSON, YAML or TOML file. It computes the wanted value of each document, edits the text

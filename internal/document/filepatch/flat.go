@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/flatfile"
-	"github.com/conclave-dev/conclave/internal/format/springboot"
-	"github.com/conclave-dev/conclave/internal/format/textfile"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/flatfile"
+	"github.com/conclave-dev/conclave/internal/document/internal/springboot"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 // This file patches the flat formats, which have one statement for each field. dotenv.go has the rules for variables.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
 )
 
 // This file compares the names in a patch with those in files, to find a new field that is probably a mistake.

@@ -13,8 +13,8 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/conclave-dev/conclave/pkg/config/document"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // samples are the files of the random patches. Each is a list of sections: the lines that hold one top-level field,

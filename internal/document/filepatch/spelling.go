@@ -3,8 +3,8 @@ package filepatch
 import (
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/jsonpointer"
 )
 
 // spellingsOf returns, by JSON pointer, the text of the values whose meaning a conversion to JSON may lose:

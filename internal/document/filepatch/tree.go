@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
-	"github.com/conclave-dev/conclave/internal/format/listmatch"
+	"github.com/conclave-dev/conclave/internal/document/internal/listmatch"
+	"github.com/conclave-dev/conclave/internal/document/jsonpointer"
 )
 
 // kind is the type of a value.

@@ -3,8 +3,8 @@ package filepatch
 import (
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/jsonpointer"
 )
 
 // Values returns the values at some JSON pointers of a render in JSON or YAML. Each is one line of JSON, except that

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/yamlscalar"
+	"github.com/conclave-dev/conclave/internal/document/yamlscalar"
 )
 
 // This file edits indented YAML, and writes YAML values.

@@ -11,7 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/conclave-dev/conclave/internal/format/yamlscalar"
+	"github.com/conclave-dev/conclave/internal/document/yamlscalar"
 )
 
 // This file builds the tree of a YAML text. The library reports only where a node starts, so the ends are found here.

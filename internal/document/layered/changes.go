@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
-	"github.com/conclave-dev/conclave/internal/format/valuekind"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/jsonpointer"
+	"github.com/conclave-dev/conclave/internal/document/valuekind"
 )
 
 // This file has the field warnings. They find valid changes that may give readers an unexpected value: a field of

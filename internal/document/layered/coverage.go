@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
 )
 
 // CoverageWarnings returns c.Warnings. If a reader has asked for an overlay that is named for its layer, and gets

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
 )
 
 // This file decides which keys make up each file of one environment. In its examples, prod has the layers base/ and

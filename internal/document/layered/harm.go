@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/remedy"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
+	"github.com/conclave-dev/conclave/internal/document"
 )
 
 // A change is harmful if it makes worse what readers get. Each rule compares the state before the change with the state

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/remedy"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
+	"github.com/conclave-dev/conclave/internal/document"
 )
 
 // These rules compare two releases. They don't apply to a write, because a rename may take several writes.

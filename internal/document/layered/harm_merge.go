@@ -9,9 +9,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
-	"github.com/conclave-dev/conclave/internal/remedy"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/jsonpointer"
 )
 
 // Merge has the sources of one merged file, before and after a change.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/jsonpointer"
 )
 
 // DefaultProfile is the profile that Spring uses if no profile is active.

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
+	"github.com/conclave-dev/conclave/internal/document/jsonpointer"
 )
 
 // warningsMax limits the keywords that Warnings names. One more warning counts the others.

@@ -5,7 +5,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/conclave-dev/conclave/internal/format/yamlscalar"
+	"github.com/conclave-dev/conclave/internal/document/yamlscalar"
 )
 
 // AmbiguousScalars warns of each scalar that YAML 1.1 and 1.2 read differently. They matter when a file is converted.

@@ -5,6 +5,6 @@
 //	kinds.go   the kinds, and the map from the store's errors to them
 //	errors.go  errors of a kind, and wrappers that record a write's outcome
 //
-// A new kind also needs a remedy in internal/remedy, a row in docs/reference/errors.md and its
+// A new kind also needs a remedy in internal/contract/remedy, a row in docs/reference/errors.md and its
 // responses in openapi.json. Tests compare all four.
 package problem

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/contract/releasename"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
-	"github.com/conclave-dev/conclave/internal/releasename"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

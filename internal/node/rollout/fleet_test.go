@@ -8,7 +8,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// fleet is a rollout with its leader and the real table. test/fleet adds real readers and faults.
+// fleet is a rollout with its leader and the real table. test/sim/fleet adds real readers and faults.
 type fleet struct {
 	now     time.Time
 	channel *config.Channel

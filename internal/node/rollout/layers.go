@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/conclave-dev/conclave/internal/releasename"
+	"github.com/conclave-dev/conclave/internal/contract/releasename"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

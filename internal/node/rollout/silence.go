@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
-	"github.com/conclave-dev/conclave/internal/remedy"
 )
 
 // A reader that falls silent may have been killed by the candidate, the release being rolled out. This file

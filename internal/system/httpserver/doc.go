@@ -26,5 +26,5 @@
 //	stack        growing a resumed request's stack in one step
 //	shed         closing connections when memory is short
 //
-// internal/node serves internal/node/httpapi and internal/node/opsapi through it.
+// internal/node serves internal/node/serving/httpapi and internal/node/ops/opsapi through it.
 package httpserver

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/httpserver"
+	"github.com/conclave-dev/conclave/internal/system/httpserver"
 )
 
 const completeRequest = "GET / HTTP/1.1\r\nHost: node\r\n\r\n"

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/httpserver"
+	"github.com/conclave-dev/conclave/internal/system/httpserver"
 )
 
 func get(target string) string { return "GET " + target + " HTTP/1.1\r\nHost: node\r\n\r\n" }

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/conclave-dev/conclave/internal/redact"
+	"github.com/conclave-dev/conclave/internal/system/redact"
 )
 
 // listTypes names the types of the flags that collect all their values.

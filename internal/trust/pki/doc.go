@@ -1,6 +1,6 @@
 // Package pki defines Conclave's certificate identities, reloads certificates from
 // disk, and issues them. Nodes, the operator and `node dev` use it. It imports only
-// the standard library and internal/bounded.
+// the standard library and internal/system/bounded.
 //
 // # Identities
 //

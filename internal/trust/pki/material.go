@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
 )
 
 // These are the PEM files of a certificate directory, named as in a Kubernetes Secret of type kubernetes.io/tls.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // TestDocumentedCertificatesWork makes certificates as docs/operate/tls.md
@@ -17,7 +17,7 @@ import (
 func TestDocumentedCertificatesWork(t *testing.T) {
 	tier.CI(t)
 	tier.Program(t, "openssl", "Debian: openssl")
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "operate", "tls.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "operate", "tls.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
 )
 
 const (

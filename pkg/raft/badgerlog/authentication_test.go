@@ -12,7 +12,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"github.com/conclave-dev/conclave/internal/diskkey"
+	"github.com/conclave-dev/conclave/internal/trust/diskkey"
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 

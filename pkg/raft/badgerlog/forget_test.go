@@ -4,7 +4,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/conclave-dev/conclave/internal/rafttest"
+	"github.com/conclave-dev/conclave/test/harness/rafttest"
 )
 
 var _ rafttest.ForgetfulDisk = (*directory)(nil)

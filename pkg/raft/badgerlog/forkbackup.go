@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/diskkey"
+	"github.com/conclave-dev/conclave/internal/trust/diskkey"
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 

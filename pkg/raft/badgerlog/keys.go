@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/diskkey"
+	"github.com/conclave-dev/conclave/internal/trust/diskkey"
 )
 
 // This file manages the encryption keys. To seal means to encrypt. The first key seals new data, and all keys

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/diskkey"
+	"github.com/conclave-dev/conclave/internal/trust/diskkey"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 

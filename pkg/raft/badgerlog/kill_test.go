@@ -14,7 +14,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // writerDirectory, when set, makes the test binary a process that writes to a

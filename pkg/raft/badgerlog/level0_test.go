@@ -17,7 +17,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // tinyMemtables makes Badger flush after about 256 KiB.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"github.com/conclave-dev/conclave/internal/diskkey"
+	"github.com/conclave-dev/conclave/internal/trust/diskkey"
 )
 
 // The log encrypts its own bytes. Badger's encryption is unauthenticated and misses snapshots. Encrypting values in

@@ -14,11 +14,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/diskkey"
-	"github.com/conclave-dev/conclave/internal/rafttest"
+	"github.com/conclave-dev/conclave/internal/trust/diskkey"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/rafttest"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 var (

@@ -9,9 +9,9 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
+	"github.com/conclave-dev/conclave/test/harness/rafttest"
 )
 
 // world simulates a cluster of loops on one goroutine, with in-memory disks and a randomized network. It checks

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
+	"github.com/conclave-dev/conclave/test/harness/rafttest"
 )
 
 func hasLargeEntry(m *raft.Message) bool {

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
+	"github.com/conclave-dev/conclave/test/harness/rafttest"
 )
 
 // gaugedStorage is a storage that reports its level of free disk space.

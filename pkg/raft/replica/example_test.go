@@ -8,9 +8,9 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
+	"github.com/conclave-dev/conclave/test/harness/rafttest"
 )
 
 // byteCounter is a state machine that adds up the lengths of its commands. With

@@ -9,10 +9,10 @@ import (
 	"testing/iotest"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
+	"github.com/conclave-dev/conclave/test/harness/rafttest"
 )
 
 // restartFrom changes a member's options so that it starts from the disk of a stopped member.

@@ -13,10 +13,10 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/conclave-dev/conclave/internal/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
+	"github.com/conclave-dev/conclave/test/harness/rafttest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

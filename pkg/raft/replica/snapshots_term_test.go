@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
+	"github.com/conclave-dev/conclave/test/harness/rafttest"
 )
 
 // slowFollower is member 1 of three. It applies entries at once, but finishes a Write only when the test says so.

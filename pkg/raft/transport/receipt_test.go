@@ -12,7 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/transport"
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // A sidecar is a listener behind a proxy that takes the sender's bytes at once, and passes them on later. So TCP's

@@ -2,10 +2,10 @@
 // Tier: ci
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { EditStore, mergedText } from '../../internal/node/console/static/lib/edit-store.js';
-import { Problem } from '../../internal/node/console/static/lib/problem.js';
-import { proposeRevert, storedValue, transaction } from '../../internal/node/console/static/lib/transaction.js';
-import { sameEntry } from '../../internal/node/console/static/lib/value.js';
+import { EditStore, mergedText } from '../../../internal/node/console/static/lib/edit-store.js';
+import { Problem } from '../../../internal/node/console/static/lib/problem.js';
+import { proposeRevert, storedValue, transaction } from '../../../internal/node/console/static/lib/transaction.js';
+import { sameEntry } from '../../../internal/node/console/static/lib/value.js';
 import { startCluster } from './harness/cluster.js';
 import { commit, entry } from './harness/data.js';
 import { Random } from './harness/files.js';

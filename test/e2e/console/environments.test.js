@@ -102,7 +102,7 @@ test('chosen layers are in the address, and the commands deliver what the page s
   await see(page.locator('.unplaced'), 'is deleted by');
 
   const [render, agent, curl] = await page.locator('.command').allTextContents();
-  const programs = process.env.CONCLAVE ? dirname(process.env.CONCLAVE) : fileURLToPath(new URL('../../bin', import.meta.url));
+  const programs = process.env.CONCLAVE ? dirname(process.env.CONCLAVE) : fileURLToPath(new URL('../../../bin', import.meta.url));
   const env = { PATH: `${programs}:${process.env.PATH}`, HOME: join(cluster.directory, 'home') };
   for (const line of [render, `${agent} --once && cat app.yaml`, curl]) {
     assert.equal(execFileSync('sh', ['-c', line], { env, cwd: cluster.directory, encoding: 'utf8', stdio: 'pipe' }), 'a: 3\n', line);

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { findAmbiguousList } from '../../internal/node/console/static/lib/numbered.js';
-import { lineAt, outline } from '../../internal/node/console/static/lib/outline.js';
-import { UndoHistory } from '../../internal/node/console/static/lib/undo.js';
+import { findAmbiguousList } from '../../../internal/node/console/static/lib/numbered.js';
+import { lineAt, outline } from '../../../internal/node/console/static/lib/outline.js';
+import { UndoHistory } from '../../../internal/node/console/static/lib/undo.js';
 
 /** Returns the line and text of each field. */
 const read = (text, syntax) => Object.fromEntries([...outline(text, syntax)].filter(([field]) => field)

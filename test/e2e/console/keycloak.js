@@ -15,7 +15,7 @@ import { Realm, enterPassword } from './harness/keycloak.js';
 import { click, editor, go, save, see } from './harness/page.js';
 
 const { KEYCLOAK_URL, NODE_EXTRA_CA_CERTS: CA, CONCLAVE_IMAGE, KUBECONFIG } = process.env;
-const browser = await launch([new URL(KEYCLOAK_URL).hostname, '10.244.*']); // The second are the pods of test/kube.
+const browser = await launch([new URL(KEYCLOAK_URL).hostname, '10.244.*']); // The second are the pods of test/harness/kube.
 const directory = mkdtempSync(join(tmpdir(), 'conclave-keycloak-'));
 after(() => browser.close().then(() => rmSync(directory, { recursive: true })));
 
@@ -46,7 +46,7 @@ async function kubernetesSite(_, oidc) {
   }
   await kubectl('create', 'namespace', 'shop');
   await kubectl('create', 'configmap', 'keycloak-ca', `--from-file=ca.crt=${CA}`);
-  await kubectl('create', '--filename', fileURLToPath(new URL('../../config/samples/raftcluster.yaml', import.meta.url)));
+  await kubectl('create', '--filename', fileURLToPath(new URL('../../../config/samples/raftcluster.yaml', import.meta.url)));
   await configure();
   const [image, address] = (await kubectl('get', 'pod/cfg-0', '--output=jsonpath={.spec.containers[0].image} {.status.podIP}')).split(' ');
   assert.equal(image, CONCLAVE_IMAGE);

@@ -1,7 +1,7 @@
 // Limits that fill. These tests have a cluster of their own, because they fill its quota and its list of namespaces.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { diagnose } from '../../internal/node/console/static/lib/health.js';
+import { diagnose } from '../../../internal/node/console/static/lib/health.js';
 import { launch, open } from './harness/browser.js';
 import { startCluster } from './harness/cluster.js';
 import { commit, send } from './harness/data.js';

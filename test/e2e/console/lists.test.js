@@ -3,7 +3,7 @@
 // and writes the expected file.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { findAmbiguousList } from '../../internal/node/console/static/lib/numbered.js';
+import { findAmbiguousList } from '../../../internal/node/console/static/lib/numbered.js';
 import { startCluster } from './harness/cluster.js';
 import { copyField } from './harness/data.js';
 import { FORMATS, Random } from './harness/files.js';

@@ -2,14 +2,14 @@
 // Tier: ci
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { align, merge } from '../../internal/node/console/static/lib/diff.js';
-import { ago, parseTime } from '../../internal/node/console/static/lib/format.js';
-import { clusterName, diagnose, summarize } from '../../internal/node/console/static/lib/health.js';
-import { outline } from '../../internal/node/console/static/lib/outline.js';
-import { may, scopes } from '../../internal/node/console/static/lib/rights.js';
-import { readStorage, writeStorage } from '../../internal/node/console/static/lib/storage.js';
-import { typedRange } from '../../internal/node/console/static/lib/typed-range.js';
-import { fromEditor, isText, toEditor } from '../../internal/node/console/static/lib/value.js';
+import { align, merge } from '../../../internal/node/console/static/lib/diff.js';
+import { ago, parseTime } from '../../../internal/node/console/static/lib/format.js';
+import { clusterName, diagnose, summarize } from '../../../internal/node/console/static/lib/health.js';
+import { outline } from '../../../internal/node/console/static/lib/outline.js';
+import { may, scopes } from '../../../internal/node/console/static/lib/rights.js';
+import { readStorage, writeStorage } from '../../../internal/node/console/static/lib/storage.js';
+import { typedRange } from '../../../internal/node/console/static/lib/typed-range.js';
+import { fromEditor, isText, toEditor } from '../../../internal/node/console/static/lib/value.js';
 
 function allStrings(alphabet, length) {
   return length === 0 ? [''] : ['', ...allStrings(alphabet, length - 1).flatMap((rest) => [...alphabet].map((first) => first + rest))];

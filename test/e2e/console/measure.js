@@ -12,7 +12,7 @@ const COUNTS = [100, 100_000];
 const LAYOUTS = { flat: (i) => `key-${i}`, folders: (i) => `service-${Math.floor(i / 10)}/key-${i}` };
 
 async function compressedKiB(cluster) {
-  const files = readdirSync(fileURLToPath(new URL('../../internal/node/console/static', import.meta.url)), { recursive: true });
+  const files = readdirSync(fileURLToPath(new URL('../../../internal/node/console/static', import.meta.url)), { recursive: true });
   let bytes = 0;
   for (const file of files.filter((name) => name.includes('.'))) {
     const url = `${cluster.url}/console/${file.replace('index.html', '')}`;

@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { Problem } from '../../internal/node/console/static/lib/problem.js';
+import { Problem } from '../../../internal/node/console/static/lib/problem.js';
 
 const messageOf = (detail, code) => new Problem({ status: 400, title: '', detail, code }).message;
 
 test('no remedy of the node names a route or a header in the console', () => {
-  const source = readFileSync(new URL('../../internal/remedy/remedy.go', import.meta.url), 'utf8');
+  const source = readFileSync(new URL('../../../internal/contract/remedy/remedy.go', import.meta.url), 'utf8');
   const remedies = [...source.matchAll(/^\t"(\w+)": +"(.*)",$/gm)];
   assert.ok(remedies.length > 40, `found only ${remedies.length} remedies`);
   // The node appends no remedy to these errors, whose causes name their own.

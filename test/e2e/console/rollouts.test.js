@@ -36,7 +36,7 @@ async function openAs(t, name, clicks = { count: 0 }) {
 function startAgent(t, name, member) {
   const [file, token] = [name, `${name}.token`].map((base) => join(cluster.directory, base));
   writeFileSync(token, tokens.pods, { mode: 0o600 });
-  const agent = spawn(fileURLToPath(new URL('../../bin/conclave', import.meta.url)), [
+  const agent = spawn(fileURLToPath(new URL('../../../bin/conclave', import.meta.url)), [
     'agent', 'checkout', '--prefix=prod/', '--channel=live', `--reader=${name}`, `--endpoint=${member.url}`, `--client-token-file=${token}`,
     '--format=properties', `--to=${file}`, `--on-change=run:sh -c 'grep pool "$0" >> "$0.log"; ! grep -qx pool=0 "$0"' '${file}'`,
   ], { stdio: ['ignore', 'ignore', 'pipe'] });

@@ -23,7 +23,7 @@ try {
     for (const text of ['Healthy', ...texts]) await see(page, text);
     await page.mouse.move(0, 0);
     if (process.argv[2]) await takeScreenshots(page, `${process.argv[2]}/${name}`);
-    else await page.screenshot({ path: fileURLToPath(new URL(`../../docs/use/${name}.png`, import.meta.url)) });
+    else await page.screenshot({ path: fileURLToPath(new URL(`../../../docs/use/${name}.png`, import.meta.url)) });
   }
 
   await page.goto(`${cluster.url}/console/#token=${token}`);

@@ -14,7 +14,7 @@ after(() => Promise.all([browser.close(), cluster.stop()]));
 
 /** @typedef {{name: string, before: Record<string, string>, after: Record<string, string | null>, schema?: string, want: string[]}} Change */
 /** @type {Change[]} */
-const changes = JSON.parse(readFileSync(new URL('../../internal/format/layered/testdata/field_warnings.json', import.meta.url), 'utf8'));
+const changes = JSON.parse(readFileSync(new URL('../../../internal/document/layered/testdata/field_warnings.json', import.meta.url), 'utf8'));
 
 /**
  * Stores the files before a change. The revision `goal` has the changed files, and `undo` takes the change back.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestAChannelShowsOnlyItsStableRelease(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // observer is a proxy between a client and the adapter. It records which blocking queries were woken.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // springAgent is the User-Agent of Spring Cloud Consul 5 with its default HTTP library.

@@ -16,7 +16,7 @@ var manifests = map[string]string{
 }
 
 func TestDependabotWatchesEveryManifest(t *testing.T) {
-	tree := os.DirFS("../..")
+	tree := os.DirFS("../../..")
 	watched := watchedDirectories(t, tree)
 	found := 0
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {

@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
-const checkout = "../.."
+const checkout = "../../.."
 
 func run(t *testing.T, dir, program string, args ...string) string {
 	t.Helper()

@@ -9,5 +9,5 @@
 // It also checks that PyYAML and SnakeYAML read the same values from renders, patches and exports.
 // After a change to a generator or to a render's bytes, record the verdicts again:
 //
-//	CONCLAVE_TIER=release go test -timeout 1h ./test/frameworks -run RealReaders -record
+//	CONCLAVE_TIER=release go test -timeout 1h ./test/e2e/frameworks -run RealReaders -record
 package frameworks

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
 )
 
 var springSettings = []setting{

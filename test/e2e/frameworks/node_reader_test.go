@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestNodeReaderKeepsNoListenerOfAnAppliedRelease(t *testing.T) {
@@ -30,7 +30,7 @@ const reader = new ConfigReader('pay', 'live', '', (release) => {
   if (release === 100) reader.stop().then(() => { console.log('stopped'); clearInterval(keepAlive); });
 }, { name: 'a' });
 reader.start();`
-	got := output(t, absolute(t, "..", "..", "examples"), node, "--input-type=module", "-e", program)
+	got := output(t, absolute(t, "..", "..", "..", "examples"), node, "--input-type=module", "-e", program)
 	if got != "stopped\n" {
 		t.Errorf("after 100 quick releases, the reader printed %q, want no warning", got)
 	}

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // The versions of the readers that the tests install into bin/readers.
@@ -55,7 +55,7 @@ func output(t *testing.T, dir string, line ...string) string {
 
 // install returns a folder of bin/readers. If it is missing, the command that line returns fills it.
 func install(t *testing.T, name string, line func(dir string) []string) string {
-	dir := absolute(t, "..", "..", "bin", "readers", name)
+	dir := absolute(t, "..", "..", "..", "bin", "readers", name)
 	if _, err := os.Stat(dir); err != nil {
 		output(t, "", line(dir)...)
 	}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // start runs a program until the test ends.
@@ -43,7 +43,7 @@ func startNodeFrom(t *testing.T, backupFile string, flags ...string) (endpoint, 
 // Each application starts from its recipe in docs/use/recipes.md, and takes a change.
 func TestRealRecipes(t *testing.T) {
 	tier.Release(t)
-	manual, err := os.ReadFile(filepath.Join("..", "..", "docs", "use", "recipes.md"))
+	manual, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "use", "recipes.md"))
 	check(t, err)
 	for _, c := range []struct {
 		name, recipe  string

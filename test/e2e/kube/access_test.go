@@ -6,7 +6,7 @@ import (
 	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // useProjectedTokens runs the sample's application, and two pods that must be refused. The release tier also

@@ -9,10 +9,10 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/test/harness/s3"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
-// controlPlaneIP is where pods of test/kube reach the test's own network namespace.
+// controlPlaneIP is where pods of test/harness/kube reach the test's own network namespace.
 const controlPlaneIP = "10.99.0.1"
 
 // startS3 starts a server with a private CA. It returns the backup location, and the

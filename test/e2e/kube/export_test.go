@@ -15,7 +15,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	conclave "github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 var exportConcurrency = flag.Int("export-scenes", 5, "on Kubernetes: how many scenes of ConfigExports run side by side")

@@ -31,7 +31,7 @@ func (s *suite) killMember(t *testing.T, pod *corev1.Pod) {
 }
 
 // containerProcesses returns the processes in a pod's container, at least one. The
-// processes of test/kube's nodes are processes of this machine.
+// processes of test/harness/kube's nodes are processes of this machine.
 func containerProcesses(t *testing.T, pod *corev1.Pod) (pids []int) {
 	t.Helper()
 	if len(pod.Status.ContainerStatuses) == 0 {

@@ -1,6 +1,6 @@
 package kube
 
-import "github.com/conclave-dev/conclave/test/tier"
+import "github.com/conclave-dev/conclave/test/harness/tier"
 
 // failureRows inject faults into pods, nodes, the network, DNS, the API server and the operator.
 var failureRows = []row{

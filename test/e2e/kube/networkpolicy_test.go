@@ -164,7 +164,7 @@ func matchesLabels(selector *metav1.LabelSelector, set labels.Set) bool {
 	return err == nil && parsed.Matches(set)
 }
 
-// setRules replaces the rules in the network namespace of each node of test/kube.
+// setRules replaces the rules in the network namespace of each node of test/harness/kube.
 func (e *policyEnforcer) setRules(ctx context.Context, rules string) error {
 	for _, node := range e.nodes {
 		netns := os.Getenv(variableKube) + "-" + node.Name

@@ -16,7 +16,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// machineLabel ties a volume to one life of a node, because a new node of test/kube has its predecessor's name.
+// machineLabel ties a volume to one life of a node, because a new node of test/harness/kube has its predecessor's name.
 const machineLabel = "example.test/machine"
 
 // machineVolume takes the name of a machine.

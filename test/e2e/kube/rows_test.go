@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/conclave-dev/conclave/test/e2e/history"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // A row is one subtest of TestKube: a scenario and its expected behaviour. Rows share one Kubernetes. If a row
@@ -39,7 +39,7 @@ const (
 	aCluster
 	// aWriter is the image of ../writer. Without it, the row is skipped.
 	aWriter
-	// nodeControl is the Kubernetes of test/kube, whose nodes the test can cut off and stop. Without it, the row
+	// nodeControl is the Kubernetes of test/harness/kube, whose nodes the test can cut off and stop. Without it, the row
 	// is skipped.
 	nodeControl
 
@@ -194,7 +194,7 @@ func nodeReady(node *corev1.Node) bool {
 func nodeNumber(name string) string {
 	number, err := strconv.Atoi(name[len("node"):])
 	if err != nil {
-		panic(fmt.Sprintf("node %q isn't one of test/kube", name))
+		panic(fmt.Sprintf("node %q isn't one of test/harness/kube", name))
 	}
 	return strconv.Itoa(number)
 }

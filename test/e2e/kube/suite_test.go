@@ -17,7 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // Environment variables that configure the suite.
@@ -37,7 +37,7 @@ const (
 	variableRelease = "CONCLAVE_RELEASE"
 	// variableReloader names Reloader's own manifest. The nodes then have its program as reloader:e2e.
 	variableReloader = "CONCLAVE_RELOADER_MANIFEST"
-	// variableKube is set by `kube exec` of test/kube. It means that the command
+	// variableKube is set by `kube exec` of test/harness/kube. It means that the command
 	// kube is in the PATH and can cut nodes off.
 	variableKube = "CONCLAVE_KUBE_NAME"
 	// variableKubeCA is also set by `kube exec`. It names the CA of that Kubernetes' registries.
@@ -148,10 +148,10 @@ func (s *suite) needWriter(t *testing.T) {
 	}
 }
 
-// needNodeControl skips the row unless it runs on the Kubernetes of test/kube.
+// needNodeControl skips the row unless it runs on the Kubernetes of test/harness/kube.
 func (s *suite) needNodeControl(t *testing.T) {
 	if !s.ownKube {
-		tier.Missing(t, "needs `kube cut`, which only the Kubernetes in test/kube has")
+		tier.Missing(t, "needs `kube cut`, which only the Kubernetes in test/harness/kube has")
 	}
 }
 
@@ -174,7 +174,7 @@ func (s *suite) printMeasurements() {
 	}
 	where := "the Kubernetes of KUBECONFIG"
 	if s.ownKube {
-		where = "the Kubernetes of test/kube, with the image on the nodes"
+		where = "the Kubernetes of test/harness/kube, with the image on the nodes"
 	}
 	fmt.Printf("\nFigures, on %s:\n", where)
 	for _, f := range s.measurements {

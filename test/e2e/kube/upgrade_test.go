@@ -16,7 +16,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	releases "github.com/conclave-dev/conclave/test/compat/release"
 	"github.com/conclave-dev/conclave/test/e2e/history"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // upgradeRows come first, because they need a Kubernetes without the CRDs. They leave it so.

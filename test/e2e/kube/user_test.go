@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
-// The registries of test/kube, and the login of the private one.
+// The registries of test/harness/kube, and the login of the private one.
 const (
 	openRegistry     = "10.99.0.1:5000"
 	privateRegistry  = "10.99.0.1:5001"
@@ -36,7 +36,7 @@ type user struct {
 
 func (s *suite) newUser(t *testing.T, name string) *user {
 	if !s.ownKube {
-		tier.Missing(t, "needs a registry, which only the Kubernetes in test/kube has")
+		tier.Missing(t, "needs a registry, which only the Kubernetes in test/harness/kube has")
 	}
 	u := &user{fixture: s.newFixture(t, name), dockerConfig: t.TempDir()}
 	s.run(t, "kubectl", "create", "namespace", u.namespace)

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // memberData is the data directory in a member's container.
@@ -45,7 +45,7 @@ func (s *suite) formatVolume(t *testing.T, flags ...string) string {
 }
 
 // offerVolumes reserves one image for each member of a cluster that doesn't exist
-// yet. Unlike the default volumes of test/kube, these enforce their size and fsGroup.
+// yet. Unlike the default volumes of test/harness/kube, these enforce their size and fsGroup.
 // The cluster is deleted at the end of the row.
 func (s *suite) offerVolumes(t *testing.T, namespace, cluster string, images ...string) {
 	t.Helper()

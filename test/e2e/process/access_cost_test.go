@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity/identitytest"
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity/identitytest"
 	"github.com/conclave-dev/conclave/pkg/access"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestAccessWithdrawnWhileMembersAreKilled(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestAgentMergesAKeyAndRejectsALostSource(t *testing.T) {

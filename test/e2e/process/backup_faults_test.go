@@ -21,9 +21,9 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // withBackupHeader edits a backup's header and corrects the header's checksum.

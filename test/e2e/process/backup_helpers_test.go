@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 	"github.com/conclave-dev/conclave/test/harness"
 	"github.com/conclave-dev/conclave/test/harness/s3"
 )

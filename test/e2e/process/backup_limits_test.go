@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/sizing"
+	"github.com/conclave-dev/conclave/internal/contract/sizing"
 	"github.com/conclave-dev/conclave/test/harness/s3"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // incompressibleWrites returns writes of random values that cycle over keys.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // limitMemory runs the node's next processes in a new cgroup with a memory limit and

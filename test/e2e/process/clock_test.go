@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/e2e/history"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // clockEnv names the file that holds the offset of a steppedClockNode's wall clock, in seconds.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	compat "github.com/conclave-dev/conclave/test/compat/release"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // The nodes of these tests listen beyond loopback, in their own network, and have no TLS.

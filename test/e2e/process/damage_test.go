@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 var flipSeed = flag.Uint64("flip-seed", 0, "the seed that picks the places of damage in TestDamagedFilesLoseNothing (default random; the test logs it)")

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // A fileSystem is a kind of file system that can hold a member's data.

@@ -17,7 +17,7 @@
 // The tests need Linux, and root for partitions and file systems. Faults that the
 // product has no switch for are compiled in with go build -overlay: see overlayBuild.
 //
-// Each test names its tier: see test/tier. The short tier has the tutorials, the README,
+// Each test names its tier: see test/harness/tier. The short tier has the tutorials, the README,
 // kills, a rollout, a backup and the tests of under 2 s. The ci tier adds partitions, a
 // power cut, resizing and an upgrade. The release tier repeats each fault many times, and
 // runs the fault tests again with encryption. With -v, lines that start with EVIDENCE give the results.

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/diskkey"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/trust/diskkey"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 var encrypted = flag.Bool("encrypted", false, "give every node an encryption key, as TestFaultsLoseNothingWithEncryption does")

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // TestExamplePythonContract runs the tests of forks and of an asynchronous apply against a member.

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
-	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity/identitytest"
+	"github.com/conclave-dev/conclave/internal/trust/pki"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness"
 )

@@ -16,7 +16,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // These commands read the file FILE once, and print its pool size.

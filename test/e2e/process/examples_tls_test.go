@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // certificateFunctions are shell functions for the scripts below. Each script writes a member's files into a/.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // These hooks go into the recipes' request handlers. With ?who, a worker answers with its process ID and pool size.

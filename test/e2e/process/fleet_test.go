@@ -22,12 +22,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/httpserver"
-	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
-	"github.com/conclave-dev/conclave/internal/pki"
-	"github.com/conclave-dev/conclave/internal/sizing"
+	"github.com/conclave-dev/conclave/internal/contract/sizing"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity/identitytest"
+	"github.com/conclave-dev/conclave/internal/system/httpserver"
+	"github.com/conclave-dev/conclave/internal/trust/pki"
 	"github.com/conclave-dev/conclave/pkg/access"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // A tlsFleet is a set of readers that long-poll one document over TLS, each with its own ServiceAccount token.

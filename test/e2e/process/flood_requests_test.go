@@ -11,7 +11,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // A flood describes a request that many connections send at once. It is usually the largest of its kind that the

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 var floodOnly = flag.String("flood-only", "", "flood only the routes that match this regular expression")

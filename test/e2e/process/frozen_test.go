@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // roundRobin forwards each new connection to the next node, as a Service does while all

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/harness/s3"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 const (

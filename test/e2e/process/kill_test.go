@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/e2e/history"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // faultRepeats returns how often the tests of pauses, cut links and rolling restarts repeat their faults.

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // reconnectingWatchers wait for one change at one member. After bye, each reconnects when the event says.

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // shellExamples returns the sh blocks of a page.

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // adminToken is the admin token of the tests' clusters.

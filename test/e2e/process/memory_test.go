@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/sizing"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/contract/sizing"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // newConfinedCluster configures nodes that each have a memory limit and a file system of 1 GiB. It returns nil

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/feature"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/contract/feature"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // A network is a set of hosts, each in its own network namespace. A veth pair connects each host to this

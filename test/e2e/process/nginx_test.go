@@ -18,7 +18,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // startNginx runs nginx in front of a member, and returns its endpoint. readLog returns a line for each finished

@@ -20,7 +20,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	compat "github.com/conclave-dev/conclave/test/compat/release"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // A webhookReceiver records webhook messages. While it is stalled, it reads a message but never acknowledges it.

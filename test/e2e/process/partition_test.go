@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // TestPartitionPlaysScenes20To25 runs the Raft tour's scenes of a partition on five real processes. Nodes a and

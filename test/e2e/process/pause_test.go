@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/e2e/history"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // pauseTimeout is the clients' timeout. It is longer than a member's pause.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // A killPoint is a place in the node where a crash may leave something half done.
@@ -32,7 +32,7 @@ type killPoint struct {
 
 const (
 	inNode    = "internal/node"
-	inDisk    = "internal/node/disk"
+	inDisk    = "internal/node/member/disk"
 	inReplica = "pkg/raft/replica"
 	inLog     = "pkg/raft/badgerlog"
 )

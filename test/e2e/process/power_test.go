@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/e2e/history"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // noSyncNode doesn't sync its writes. It is the control of the power cut tests, which prove nothing unless they

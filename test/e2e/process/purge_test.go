@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // filesHolding returns the files under the nodes' data directories that hold a text.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/test/harness/s3"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // newPurgeCLI starts no S3 server.

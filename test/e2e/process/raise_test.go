@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/feature"
+	"github.com/conclave-dev/conclave/internal/contract/feature"
 	compat "github.com/conclave-dev/conclave/test/compat/release"
 	"github.com/conclave-dev/conclave/test/harness/oldstore"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // formAt writes the data directories of a cluster that exists, and has an unused store of a feature level.

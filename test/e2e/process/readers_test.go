@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func (n *node) awaitReaders(part string) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // TestRecoveryAtTheStartIsFinishedHoweverOftenItIsKilled gives all nodes of a lost cluster the same recovery

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // recoverNode runs "node recover" on a node's directory and returns the output.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	compat "github.com/conclave-dev/conclave/test/compat/release"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestReleasedCommandLineAndAgentWorkWithNewMembers(t *testing.T) {

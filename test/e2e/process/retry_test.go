@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // retriesPerRound is the number of retries between two injected faults.

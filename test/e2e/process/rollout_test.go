@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestRolloutsProtectAFleet(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	compat "github.com/conclave-dev/conclave/test/compat/release"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // insideWithReleased is insideOwnNetwork for a test that runs a program of the latest release. It builds the

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/e2e/history"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // stallWrites is how many writes must succeed while a disk is frozen. It exceeds the number of writes that can

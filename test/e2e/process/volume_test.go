@@ -14,11 +14,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/conclave-dev/conclave/internal/sizing"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/contract/sizing"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
-// The store is as large as internal/sizing allows for the volume, and full.
+// The store is as large as internal/contract/sizing allows for the volume, and full.
 func TestRewritesStayWithinTheVolume(t *testing.T) {
 	tier.Long(t)
 	if !insideOwnMounts(t, map[string]string{"mount": "mount", "umount": "mount", "mkfs.ext4": "e2fsprogs"}) {

@@ -1,4 +1,4 @@
-module github.com/conclave-dev/conclave/test/kube
+module github.com/conclave-dev/conclave/test/harness/kube
 
 go 1.26.0
 

@@ -3,7 +3,7 @@ package rafttest
 import (
 	"io"
 
-	"github.com/conclave-dev/conclave/internal/raftscript"
+	"github.com/conclave-dev/conclave/pkg/raft/raftscript"
 )
 
 // TickMillis is the virtual duration of one tick.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/conclave-dev/conclave/internal/raftscript"
+	"github.com/conclave-dev/conclave/pkg/raft/raftscript"
 )
 
 // RunScript replays a transcript. Each command is on a line of its own, followed by "----" and its expected
@@ -71,7 +71,7 @@ import (
 //	followers A                  a leader's progress for each follower
 //	expect                       check the assertions on the lines below
 //
-// The limits are inflight, append, command, uncommitted, write and apply. Package internal/raftscript defines
+// The limits are inflight, append, command, uncommitted, write and apply. Package pkg/raft/raftscript defines
 // the kinds of message (kindNames) and the assertions (checkAssertion).
 //
 // The test fails if a command violates one of Raft's safety properties, or if an assertion is false.

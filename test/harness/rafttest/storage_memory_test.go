@@ -5,9 +5,9 @@ import (
 	"io"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
+	"github.com/conclave-dev/conclave/test/harness/rafttest"
 )
 
 func TestMemoryStorageIsAStorage(t *testing.T) {

@@ -1,4 +1,4 @@
-module github.com/conclave-dev/conclave/test/bench
+module github.com/conclave-dev/conclave/test/measure/bench
 
 go 1.26.0
 
@@ -75,4 +75,4 @@ require (
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 
-replace github.com/conclave-dev/conclave => ../..
+replace github.com/conclave-dev/conclave => ../../..

@@ -83,7 +83,7 @@ func writeGoals(b *strings.Builder, all []goalResult) {
 	}
 	fmt.Fprintf(b, "\n## Goals\n\n%d of %d are met.", met, len(all))
 	if met < len(all) {
-		b.WriteString(" test/bench/README.md explains what limits speed.")
+		b.WriteString(" test/measure/bench/README.md explains what limits speed.")
 	}
 	b.WriteString("\n\n| workload | what | goal | measured | met |\n|---|---|---:|---:|---|\n")
 	for _, v := range all {

@@ -1,5 +1,5 @@
-// Figures makes the manual's charts and tables of measurements. It reads the results.md that test/bench and
-// test/gray have recorded, and measures nothing itself. Run it in the repository's root:
+// Figures makes the manual's charts and tables of measurements. It reads the results.md that test/measure/bench and
+// test/measure/gray have recorded, and measures nothing itself. Run it in the repository's root:
 //
-//	go run ./test/figures
+//	go run ./test/measure/figures
 package main

@@ -8,7 +8,7 @@ import (
 )
 
 func TestManualShowsRecordedFigures(t *testing.T) {
-	repository := os.DirFS("../..")
+	repository := os.DirFS("../../..")
 	files, err := generate(repository)
 	if err != nil {
 		t.Fatal(err)
@@ -19,7 +19,7 @@ func TestManualShowsRecordedFigures(t *testing.T) {
 			t.Fatal(err)
 		}
 		if string(got) != want {
-			t.Errorf("%s differs from the recorded figures; run: go run ./test/figures", path)
+			t.Errorf("%s differs from the recorded figures; run: go run ./test/measure/figures", path)
 		}
 	}
 }

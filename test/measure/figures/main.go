@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	benchRecord     = "test/bench/results.md"
-	grayRecord      = "test/gray/results.md"
+	benchRecord     = "test/measure/bench/results.md"
+	grayRecord      = "test/measure/gray/results.md"
 	performancePage = "docs/understand/performance.md"
 )
 

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/internal/trust/pki"
 )
 
 // sceneClusterID is the cluster that the members' certificates name.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // The tests show that readers recover while the fault lasts. The benchmark measures how soon.

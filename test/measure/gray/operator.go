@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/controller/silence"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/silence"
 )
 
 // decisionPeriod is the longest time between two of the operator's decisions.

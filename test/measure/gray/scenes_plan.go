@@ -157,7 +157,7 @@ func planScenes(o options) ([]trial, error) {
 		}
 	}
 	if len(trials) == 0 {
-		return nil, errors.New("no scene is left; test/gray/README.md says which variants a scene has")
+		return nil, errors.New("no scene is left; test/measure/gray/README.md says which variants a scene has")
 	}
 	return slices.Repeat(trials, o.runs), nil
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/internal/trust/pki"
 )
 
 // A sceneSystem is a store that can play the scenes with a fleet.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // Of the scenes with quotas, busy depends least on the machine's speed: its importers use up whatever CPU the quota

@@ -1,12 +1,12 @@
-package sim_test
+package cluster_test
 
 import (
 	"crypto/sha256"
 	"fmt"
 	"testing"
 
-	"github.com/conclave-dev/conclave/test/sim"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
+	"github.com/conclave-dev/conclave/test/sim/cluster"
 )
 
 // pastBugs holds regression seeds, which once failed because of a bug that is now fixed. They run first.
@@ -47,7 +47,7 @@ func TestCorpusKeepsEveryPromise(t *testing.T) {
 	reportFailures(t, sum)
 	for i, n := range sum.counts {
 		if n == 0 {
-			t.Errorf("counter %q is 0 over the whole corpus, want at least 1", sim.Counter(i))
+			t.Errorf("counter %q is 0 over the whole corpus, want at least 1", cluster.Counter(i))
 		}
 	}
 }
@@ -58,10 +58,10 @@ func TestRunIsDeterministic(t *testing.T) {
 	seedByTrace := map[string]uint64{}
 	for seed := uint64(1); seed <= 10; seed++ {
 		var traces [2]string
-		var reports [2]sim.Report
+		var reports [2]cluster.Report
 		for i := range traces {
 			hash := sha256.New()
-			reports[i] = sim.Run(seed, hash)
+			reports[i] = cluster.Run(seed, hash)
 			traces[i] = fmt.Sprintf("%x", hash.Sum(nil))
 		}
 		if traces[0] != traces[1] || reports[0] != reports[1] {

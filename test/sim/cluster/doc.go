@@ -1,4 +1,4 @@
-// Package sim runs a whole cluster in one goroutine. Real nodes (the Raft core in its replica.Loop,
+// Package cluster runs a whole cluster in one goroutine. Real nodes (the Raft core in its replica.Loop,
 // and a config.State) use a simulated network, disk and clock. One seed drives every choice, so a
 // seed reproduces a run exactly.
 //
@@ -29,11 +29,11 @@
 //
 // Run simulates one seed and returns a Report. This command runs seeds 1 to 1000:
 //
-//	go test ./test/sim -run TestSeeds -seeds 1000 -first 1 -stop-at-first-failure
+//	go test ./test/sim/cluster -run TestSeeds -seeds 1000 -first 1 -stop-at-first-failure
 //
 // A failure prints "FAILED seed=", the broken rule, the last events and a command to replay it:
 //
-//	go test ./test/sim -run TestSeeds -seed 17 -args -trace
+//	go test ./test/sim/cluster -run TestSeeds -seed 17 -args -trace
 //
 // To run seeds without recompiling, build the test with go test -c; add -overlay for a changed core.
 // -workers limits the seeds that run in parallel. The default is one for each core.
@@ -44,4 +44,4 @@
 //
 // It doesn't simulate corrupt bytes. It assumes that storage discards a torn transaction when it opens,
 // which rafttest's conformance tests require. A write of several transactions may keep its first entries.
-package sim
+package cluster

@@ -1,11 +1,11 @@
-package sim
+package cluster
 
 import (
 	"context"
 	"errors"
 	"math/rand/v2"
 
-	"github.com/conclave-dev/conclave/internal/feature"
+	"github.com/conclave-dev/conclave/internal/contract/feature"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )

@@ -1,4 +1,4 @@
-package sim_test
+package cluster_test
 
 import (
 	"flag"
@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/conclave-dev/conclave/test/sim"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
+	"github.com/conclave-dev/conclave/test/sim/cluster"
 )
 
 var (
@@ -28,12 +28,12 @@ var (
 
 // tally sums up runs.
 type tally struct {
-	counts  sim.Counts
+	counts  cluster.Counts
 	virtual time.Duration
 	// slowest is the longest recovery in election timeouts.
 	slowest float64
 	runs    int
-	failed  []sim.Report
+	failed  []cluster.Report
 }
 
 // runSeeds runs seeds in parallel and returns their totals.
@@ -43,7 +43,7 @@ func runSeeds(seeds func(i int) (uint64, bool), stop bool) tally {
 	var sum tally
 	var next atomic.Int64
 	var failed atomic.Bool
-	reports := make(chan sim.Report)
+	reports := make(chan cluster.Report)
 	var players errgroup.Group
 	for range *workers {
 		players.Go(func() error {
@@ -52,7 +52,7 @@ func runSeeds(seeds func(i int) (uint64, bool), stop bool) tally {
 				if !ok {
 					break
 				}
-				report := sim.Run(seed, nil)
+				report := cluster.Run(seed, nil)
 				if report.Failure != "" {
 					failed.Store(true)
 				}
@@ -84,7 +84,7 @@ func TestSeeds(t *testing.T) {
 		if *tracing {
 			writer = os.Stdout
 		}
-		report := sim.Run(*one, writer)
+		report := cluster.Run(*one, writer)
 		if report.Failure != "" {
 			t.Fatalf("FAILED seed=%d: %s", *one, report.Failure)
 		}
@@ -101,7 +101,7 @@ func TestSeeds(t *testing.T) {
 	if *compressed {
 		var chosen []uint64
 		for seed := *first; uint64(len(chosen)) < *seeds; seed++ {
-			if sim.Draw(seed).LargeValues > 0 {
+			if cluster.Draw(seed).LargeValues > 0 {
 				chosen = append(chosen, seed)
 			}
 		}
@@ -124,7 +124,7 @@ func reportFailures(t *testing.T, sum tally) {
 	t.Helper()
 	for i, report := range sum.failed {
 		if i < maxShown {
-			t.Errorf("FAILED seed=%d: %s\nreplay: go test ./test/sim -run TestSeeds -seed %d -args -trace",
+			t.Errorf("FAILED seed=%d: %s\nreplay: go test ./test/sim/cluster -run TestSeeds -seed %d -args -trace",
 				report.Seed, report.Failure, report.Seed)
 		} else {
 			t.Errorf("FAILED seed=%d", report.Seed)

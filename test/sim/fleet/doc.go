@@ -64,7 +64,7 @@
 // # Running it
 //
 //	make fleet SEEDS=20000
-//	go test ./test/fleet -run TestSeeds -seed 17 -v
+//	go test ./test/sim/fleet -run TestSeeds -seed 17 -v
 //
 // The first command counts the outcomes by their causes. The second replays a seed and prints its
 // events. make fleet-mutants checks that the simulator or a table test catches each bug in the folder mutants.

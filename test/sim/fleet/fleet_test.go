@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/test/fleet"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
+	"github.com/conclave-dev/conclave/test/sim/fleet"
 )
 
 var (
@@ -22,7 +22,7 @@ var (
 	slow  = flag.Bool("slow-pods", false, "simulate fleet.SlowPods, with which some seeds break a promise")
 )
 
-const replayCommand = "go test ./test/fleet -run TestSeeds"
+const replayCommand = "go test ./test/sim/fleet -run TestSeeds"
 
 func TestSeeds(t *testing.T) {
 	pods := fleet.QuickPods

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/test/fleet"
-	"github.com/conclave-dev/conclave/test/sim/mutants"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
+	"github.com/conclave-dev/conclave/test/sim/cluster/mutants"
+	"github.com/conclave-dev/conclave/test/sim/fleet"
 )
 
 func TestEachPlantedBugFitsTheSource(t *testing.T) {
@@ -55,7 +55,7 @@ func TestPlantedBugs(t *testing.T) {
 func TestPlantedBugsOfDeploys(t *testing.T) {
 	tier.Release(t)
 	bugs, budget := plantedBugs(t, "mutants/deploys")
-	const dir = "../../internal/controller/configexport"
+	const dir = "../../../internal/controller/configexport"
 	binary := buildTests(t, dir, plant(t, bugs))
 	runSeeds := func(bug string, args ...string) ([]byte, error) {
 		run := exec.CommandContext(t.Context(), binary, append([]string{"-test.run", "^TestRandomDeploys$"}, args...)...)
@@ -92,9 +92,9 @@ func catchingPackage(bug mutants.Bug) string {
 	case "seeds":
 		return "."
 	case "tables":
-		return filepath.Join("../..", filepath.Dir(bug.Files[0]))
+		return filepath.Join("../../..", filepath.Dir(bug.Files[0]))
 	}
-	return filepath.Join("../..", bug.Source)
+	return filepath.Join("../../..", bug.Source)
 }
 
 // buildTests compiles a package's tests with all bugs, and checks that they pass while none is switched on.
@@ -151,7 +151,7 @@ func plantedBugs(t *testing.T, folder string) (bugs []mutants.Bug, budget int) {
 // plant writes an overlay with all bugs, so that one build serves them all. Each patched function
 // starts with its patched body, which runs if PLANTED_BUG names the bug.
 func plant(t *testing.T, bugs []mutants.Bug) (overlay string) {
-	root, err := filepath.Abs("../..")
+	root, err := filepath.Abs("../../..")
 	must(t, err)
 	sources, guards := map[string]string{}, map[string]map[int]string{}
 	for _, bug := range bugs {

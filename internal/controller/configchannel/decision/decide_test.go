@@ -12,7 +12,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	store "github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // storeState is what a backup holds. A release has the name of its content.

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/releasename"
-	"github.com/conclave-dev/conclave/internal/remedy"
+	"github.com/conclave-dev/conclave/internal/contract/releasename"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -9,8 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
-	"github.com/conclave-dev/conclave/internal/remedy"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 

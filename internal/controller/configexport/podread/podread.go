@@ -7,9 +7,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/contract/exportmeta"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
-	"github.com/conclave-dev/conclave/internal/exportmeta"
 )
 
 // BeforeWrite reports whether a pod may have read the object before it got the content with the given digest, in a

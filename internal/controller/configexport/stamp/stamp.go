@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/exportmeta"
+	"github.com/conclave-dev/conclave/internal/contract/exportmeta"
 )
 
 // A ConfigExport restarts a workload by setting an annotation on its pod template. The value has the form

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
 )
 
 // This file finds what a rebuild from the spec wouldn't bring back: other rules, sensitive prefixes, groups and tokens.

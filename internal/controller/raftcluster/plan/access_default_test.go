@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
 )
 
 // openWorld holds a settled cluster that was created open, and whose members accept no ServiceAccount tokens.

@@ -13,8 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
 )
 
 // Jobs holds the observed state of the backup Jobs or the restore Job.

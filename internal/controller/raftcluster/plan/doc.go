@@ -3,7 +3,7 @@
 //
 // The same observation always gives the same plan. The package has no client and
 // no context, does no I/O, and takes the time from Observed.Now; test/arch enforces
-// this. Only the new certificates from [NextSecrets] are random. internal/controller
+// this. Only the new certificates from [NextSecrets] are random. internal/controller/raftcluster
 // observes, calls this package and takes the step.
 //
 //	plan.go, steps.go                the order of all decisions, and the steps that they return

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
 )
 
 // limits selects the faults and edits that the model may make.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
 )
 
 // settledWorlds holds the originals of settleOnce's copies, by name. Settling a new cluster costs more than most

@@ -6,7 +6,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
 )
 
 // serviceDrainTime is how long a pod may still get traffic after it leaves the client Service, until

@@ -11,10 +11,10 @@ import (
 	"k8s.io/utils/ptr"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // memberSteps are the steps that changed the membership or what belongs to it.

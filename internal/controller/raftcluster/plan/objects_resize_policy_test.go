@@ -3,7 +3,7 @@ package plan
 import (
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
 )
 
 func TestResizePolicyArrivesOnlyWithARestartThatIsDueAnyway(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
 )
 
 // Each case breaks a settled cluster of three, led by cfg-0, and names the expected conditions.

@@ -5,8 +5,8 @@ import (
 	"encoding/pem"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
-	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
+	"github.com/conclave-dev/conclave/internal/trust/pki"
 )
 
 // checkCertificate fails the test if a pod of a cluster that encrypts starts without a certificate

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
 )
 
 func TestEventsTellWhatMattersAndNothingTwice(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
 )
 
 func TestStatusCurrentAndTargetVersion(t *testing.T) {

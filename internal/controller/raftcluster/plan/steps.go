@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
 )
 
 // Step is one change. Every step is safe to repeat. A step that changes the

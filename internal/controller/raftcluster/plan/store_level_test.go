@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
 )
 
 // reportLevel5 makes all members report a store at feature level 5, and support for level 9.

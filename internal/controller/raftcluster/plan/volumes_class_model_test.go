@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
 )
 
 // className is a StorageClass of the model: volumes are made of right alone, unless a

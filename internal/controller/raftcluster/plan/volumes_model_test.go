@@ -10,8 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
 )
 
 // This file checks the planning of the volumes in all states of two small models: one

@@ -3,7 +3,7 @@ package plan
 import (
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
 )
 
 func TestRequestIsLoweredOnlyAfterTheProvisionerRefusedIt(t *testing.T) {

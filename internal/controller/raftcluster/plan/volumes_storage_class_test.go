@@ -10,7 +10,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/fixture"
+	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
 )
 
 func TestStorageClassStaysOnceSomethingMayBeLost(t *testing.T) {

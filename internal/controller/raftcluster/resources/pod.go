@@ -13,7 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/internal/trust/pki"
 )
 
 // ContainerName is the name of the pods' one container.

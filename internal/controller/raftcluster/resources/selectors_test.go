@@ -31,7 +31,7 @@ func selects(t *testing.T, selector *metav1.LabelSelector, set labels.Set) bool 
 // monitorSelector returns the selector of the members' PodMonitor, which the chart installs too.
 func monitorSelector(t *testing.T) *metav1.LabelSelector {
 	t.Helper()
-	text, err := os.ReadFile("../../../config/monitoring/monitors.yaml")
+	text, err := os.ReadFile("../../../../config/monitoring/monitors.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}

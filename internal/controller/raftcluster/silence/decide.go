@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 )
 
 // The operator excludes a pod by a label, because a readiness gate would keep every new pod out while the operator

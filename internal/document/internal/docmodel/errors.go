@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 

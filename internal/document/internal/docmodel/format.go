@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 // formatsByExtension is the one table of formats by file name.

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/textfile"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 // maxNumberBytes and maxNumberExponent bound the cost of a number, because numbers keep all their digits and

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/threeway"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/internal/threeway"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
 )
 
 // fieldRevert computes the fields of a file in which one revision is undone. A field that the revision changed

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/threeway"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/internal/threeway"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
 )
 
 // To undo one revision of a list, a revert must find the revision's items in the current list. Their positions

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/conclave-dev/conclave/internal/format/listmatch"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/threeway"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/internal/listmatch"
+	"github.com/conclave-dev/conclave/internal/document/internal/threeway"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
 )
 
 // listRevert undoes a revision's change to a list that has changed again since. It works on three versions:

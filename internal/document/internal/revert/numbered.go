@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/threeway"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/internal/threeway"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
 )
 
 // Numbered names can spell a list, as in flags[0].enabled, flags.0.enabled and FLAGS_0_ENABLED. The revert of a

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/threeway"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/plain"
+	"github.com/conclave-dev/conclave/internal/document/internal/threeway"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
 )
 
 const (

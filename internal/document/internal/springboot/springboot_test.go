@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/format/filepatch"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/filepatch"
 )
 
 // A render skips a document with a condition, and a patch must not put a new field there.

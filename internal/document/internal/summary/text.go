@@ -6,7 +6,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/internal/tree"
 )
 
 // A Summary shows each side of a change as one short line, such as 8 and 16 for db.pool. This file shortens and

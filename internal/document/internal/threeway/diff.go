@@ -5,7 +5,7 @@ import (
 
 	"github.com/aymanbagabas/go-udiff/lcs"
 
-	"github.com/conclave-dev/conclave/internal/format/listmatch"
+	"github.com/conclave-dev/conclave/internal/document/internal/listmatch"
 )
 
 // edit replaces the tokens from start up to, but excluding, end. A token is a line or a smaller unit of a text.

@@ -4,7 +4,7 @@ import (
 	"container/list"
 	"crypto/sha256"
 
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
 )
 
 // Cache keeps the trees of the JSON, YAML and TOML sources that were used last. A merge changes its trees, so each use

@@ -3,8 +3,8 @@ package tree
 import (
 	"bytes"
 
-	"github.com/conclave-dev/conclave/internal/format/flatfile"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/flatfile"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
 )
 
 // MaxFlatNameBytes limits the name of a property or variable in a source.

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/plain"
 )
 
 // This file converts between JSON and the tree of nodes in which files are merged. Unlike encoding/json, it

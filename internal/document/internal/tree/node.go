@@ -8,8 +8,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/plain"
 )
 
 // This file defines the tree into which source files of all formats are parsed, and merges two such trees.

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"unicode/utf8"
 
-	"github.com/conclave-dev/conclave/internal/format/flatfile"
-	"github.com/conclave-dev/conclave/internal/format/textfile"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
+	"github.com/conclave-dev/conclave/internal/document/flatfile"
+	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/document/internal/plain"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
 // Forest holds the trees of one or more source files, and what parsing them found.

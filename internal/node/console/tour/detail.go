@@ -3,8 +3,8 @@ package tour
 import (
 	"slices"
 
-	"github.com/conclave-dev/conclave/internal/raftscript"
 	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/pkg/raft/raftscript"
 )
 
 // isDetail reports whether an event of the simulated Raft cluster is minor: a pre-vote, a follower's disk write,

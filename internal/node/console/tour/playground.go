@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/raftscript"
+	"github.com/conclave-dev/conclave/pkg/raft/raftscript"
 )
 
 // The playground lets a visitor of the tour act on a simulated Raft cluster, and returns moments, the frames of

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/raftscript"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/pkg/raft/raftscript"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 const loopback = "127.0.0.1:1"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/conclave-dev/conclave/internal/raftscript"
 	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/pkg/raft/raftscript"
 )
 
 // moment is one frame of the tour: a sentence, the members' state and the messages in flight.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/raftscript"
+	"github.com/conclave-dev/conclave/pkg/raft/raftscript"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the files in testdata")
@@ -27,7 +27,7 @@ func check(t *testing.T, err error) {
 // transcripts reads the files that TestScenes of pkg/raft checks.
 func transcripts(t *testing.T) (all []string) {
 	t.Helper()
-	files, err := filepath.Glob("../../../pkg/raft/testdata/scenes/*.txt")
+	files, err := filepath.Glob("../../../../pkg/raft/testdata/scenes/*.txt")
 	check(t, err)
 	if len(files) != len(allScenes) {
 		t.Fatalf("%d transcripts, but %d scenes", len(files), len(allScenes))

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/raftscript"
+	"github.com/conclave-dev/conclave/pkg/raft/raftscript"
 )
 
 // sentence describes the events of one round of the simulation that share a template. In a template, $who stands

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/raftscript"
 	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/pkg/raft/raftscript"
 )
 
 // This file words the events of a simulated Raft cluster for the console's tour. In a template, $who stands for

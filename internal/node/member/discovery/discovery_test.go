@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/conclave-dev/conclave/internal/node/discovery"
+	"github.com/conclave-dev/conclave/internal/node/member/discovery"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

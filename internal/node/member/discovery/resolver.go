@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/clusterdns"
+	"github.com/conclave-dev/conclave/internal/system/clusterdns"
 )
 
 // PeersMax limits the records in one DNS response. The largest cluster has seven nodes, so a response with more

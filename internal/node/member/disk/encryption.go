@@ -13,10 +13,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/internal/diskkey"
-	"github.com/conclave-dev/conclave/internal/node/metric"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
+	"github.com/conclave-dev/conclave/internal/system/metric"
+	"github.com/conclave-dev/conclave/internal/trust/diskkey"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 

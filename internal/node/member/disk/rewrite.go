@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/internal/node/replicator"
+	"github.com/conclave-dev/conclave/internal/node/member/replicator"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"

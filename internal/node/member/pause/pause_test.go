@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/pause"
+	"github.com/conclave-dev/conclave/internal/node/member/pause"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 

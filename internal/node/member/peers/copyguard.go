@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 	"github.com/conclave-dev/conclave/pkg/raft/wire"

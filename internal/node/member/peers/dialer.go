@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/internal/clusterdns"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
+	"github.com/conclave-dev/conclave/internal/system/clusterdns"
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/atomicfile"
+	"github.com/conclave-dev/conclave/internal/system/atomicfile"
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
 )
 
 // Staleness doesn't show whether a member can take more clients. A member that uses its whole CPU quota may stay just

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/httpserver"
-	"github.com/conclave-dev/conclave/internal/node/clientport"
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
-	"github.com/conclave-dev/conclave/internal/node/replicator"
+	"github.com/conclave-dev/conclave/internal/node/member/replicator"
+	"github.com/conclave-dev/conclave/internal/node/serving/clientport"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
+	"github.com/conclave-dev/conclave/internal/system/httpserver"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

@@ -2,5 +2,5 @@
 // and reports the use of memory and volume.
 //
 // It only refuses or delays local work, and never decides the result of a command. Package memory measures the
-// process, and internal/sizing has the shares. Package node calls it.
+// process, and internal/contract/sizing has the shares. Package node calls it.
 package capacity

@@ -7,7 +7,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // bootstrapGroup is a set of nodes that run the bootstrap protocol with each other.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"sync"
 
-	"github.com/conclave-dev/conclave/internal/sizing"
+	"github.com/conclave-dev/conclave/internal/contract/sizing"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )

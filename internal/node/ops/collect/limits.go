@@ -3,8 +3,8 @@ package collect
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/conclave-dev/conclave/internal/node/limits"
-	"github.com/conclave-dev/conclave/internal/node/metric"
+	"github.com/conclave-dev/conclave/internal/node/serving/limits"
+	"github.com/conclave-dev/conclave/internal/system/metric"
 )
 
 var limitSample = metric.Gauge("conclave_limit_used_ratio",

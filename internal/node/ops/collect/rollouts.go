@@ -7,8 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/conclave-dev/conclave/internal/node/metric"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/internal/system/metric"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

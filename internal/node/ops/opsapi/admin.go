@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/trust/pki"
 )
 
 // authorized is middleware that requires a valid token or client certificate, and logs the request. If the

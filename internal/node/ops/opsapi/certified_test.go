@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/opsapi"
+	"github.com/conclave-dev/conclave/internal/node/ops/opsapi"
 )
 
 // certifiedOptions returns options for the cluster c1, without tokens.

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 

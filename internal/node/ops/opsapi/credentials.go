@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/tokenfile"
-	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/internal/trust/pki"
+	"github.com/conclave-dev/conclave/internal/trust/tokenfile"
 )
 
 // A role is the kind of caller that a token or certificate authenticates.

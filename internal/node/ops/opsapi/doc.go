@@ -7,7 +7,7 @@
 //	/admin/v1/         the admin API; needs a bearer token or a client certificate
 //	/debug/pprof/      profiles, only for requests from this machine
 //
-// The admin API answers 200 with the JSON types of internal/admin:
+// The admin API answers 200 with the JSON types of internal/contract/admin:
 //
 //	GET    status                the node's status -> Status
 //	GET    contacts              whom the leader hears from; ?after=VERSION waits for a change -> Contacts

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/node/adminerror"
-	"github.com/conclave-dev/conclave/internal/node/cluster"
+	"github.com/conclave-dev/conclave/internal/node/ops/adminerror"
+	"github.com/conclave-dev/conclave/internal/node/ops/cluster"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
 )

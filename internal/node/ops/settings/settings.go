@@ -9,11 +9,11 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/node/adminerror"
-	"github.com/conclave-dev/conclave/internal/node/cluster"
-	"github.com/conclave-dev/conclave/internal/node/replicator"
-	"github.com/conclave-dev/conclave/internal/sizing"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/contract/sizing"
+	"github.com/conclave-dev/conclave/internal/node/member/replicator"
+	"github.com/conclave-dev/conclave/internal/node/ops/adminerror"
+	"github.com/conclave-dev/conclave/internal/node/ops/cluster"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

@@ -5,8 +5,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/audit"
-	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/node/serving/audit"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/conclave-dev/conclave/internal/node/metric"
-	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/internal/system/metric"
+	"github.com/conclave-dev/conclave/internal/trust/pki"
 	"github.com/conclave-dev/conclave/pkg/raft/transport"
 )
 

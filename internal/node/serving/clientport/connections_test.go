@@ -3,7 +3,7 @@ package clientport
 import (
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/httpserver"
+	"github.com/conclave-dev/conclave/internal/system/httpserver"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

@@ -10,11 +10,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/conclave-dev/conclave/internal/httpserver"
-	"github.com/conclave-dev/conclave/internal/node/audit"
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
-	"github.com/conclave-dev/conclave/internal/node/identity"
-	"github.com/conclave-dev/conclave/internal/sizing"
+	"github.com/conclave-dev/conclave/internal/contract/sizing"
+	"github.com/conclave-dev/conclave/internal/node/serving/audit"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity"
+	"github.com/conclave-dev/conclave/internal/system/httpserver"
 )
 
 // Options configure the ports. node.Options describes the fields of the same names.

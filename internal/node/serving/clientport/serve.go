@@ -11,10 +11,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/conclave-dev/conclave/internal/httpserver"
-	"github.com/conclave-dev/conclave/internal/node/identity"
-	"github.com/conclave-dev/conclave/internal/node/pause"
-	"github.com/conclave-dev/conclave/internal/node/staleness"
+	"github.com/conclave-dev/conclave/internal/node/member/pause"
+	"github.com/conclave-dev/conclave/internal/node/member/staleness"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity"
+	"github.com/conclave-dev/conclave/internal/system/httpserver"
 )
 
 // shutdownGrace is the grace period of requests and watches at a stop.

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/identity"
-	"github.com/conclave-dev/conclave/internal/node/staleness"
+	"github.com/conclave-dev/conclave/internal/node/member/staleness"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 

@@ -11,7 +11,7 @@ import (
 	"net/textproto"
 	"strconv"
 
-	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity"
 )
 
 // Request is a client's read. It travels as JSON, so its field names are part of the format.

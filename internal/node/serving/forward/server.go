@@ -11,7 +11,7 @@ import (
 	"runtime/debug"
 	"sync/atomic"
 
-	"github.com/conclave-dev/conclave/internal/httpserver"
+	"github.com/conclave-dev/conclave/internal/system/httpserver"
 )
 
 // maxServing limits the forwarded reads that a member serves at a time.

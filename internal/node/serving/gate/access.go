@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/conclave-dev/conclave/internal/node/identity"
-	"github.com/conclave-dev/conclave/internal/node/limits"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity"
+	"github.com/conclave-dev/conclave/internal/node/serving/limits"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )

@@ -8,8 +8,8 @@ import (
 	"time"
 	"weak"
 
-	"github.com/conclave-dev/conclave/internal/format/skipsyntax"
-	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/document/skipsyntax"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
-	"github.com/conclave-dev/conclave/internal/node/rendercache"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
-	"github.com/conclave-dev/conclave/internal/node/rollout/readerdoc"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
+	"github.com/conclave-dev/conclave/internal/node/serving/readerdoc"
+	"github.com/conclave-dev/conclave/internal/node/serving/rendercache"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )

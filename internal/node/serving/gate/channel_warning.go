@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/rendercache"
-	"github.com/conclave-dev/conclave/internal/node/rollout/readerdoc"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
-	"github.com/conclave-dev/conclave/internal/remedy"
+	"github.com/conclave-dev/conclave/internal/node/serving/readerdoc"
+	"github.com/conclave-dev/conclave/internal/node/serving/rendercache"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/node/identity"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )

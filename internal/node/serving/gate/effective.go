@@ -7,12 +7,12 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/conclave-dev/conclave/internal/format/effective"
-	"github.com/conclave-dev/conclave/internal/format/filepatch"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/effective"
+	"github.com/conclave-dev/conclave/internal/document/filepatch"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // These calls answer the console's questions about files, so that it needs no merge of its own. They store nothing,

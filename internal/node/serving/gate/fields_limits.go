@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/format/layered"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/layered"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // This file bounds the keys that a field check lists, and the memory that it takes.

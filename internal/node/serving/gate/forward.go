@@ -3,7 +3,7 @@ package gate
 import (
 	"errors"
 
-	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

@@ -10,13 +10,13 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/conclave-dev/conclave/internal/node/audit"
-	"github.com/conclave-dev/conclave/internal/node/identity"
-	"github.com/conclave-dev/conclave/internal/node/limits"
-	"github.com/conclave-dev/conclave/internal/node/rendercache"
+	"github.com/conclave-dev/conclave/internal/node/member/staleness"
 	"github.com/conclave-dev/conclave/internal/node/rollout/pending"
-	"github.com/conclave-dev/conclave/internal/node/rollout/readerdoc"
-	"github.com/conclave-dev/conclave/internal/node/staleness"
+	"github.com/conclave-dev/conclave/internal/node/serving/audit"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity"
+	"github.com/conclave-dev/conclave/internal/node/serving/limits"
+	"github.com/conclave-dev/conclave/internal/node/serving/readerdoc"
+	"github.com/conclave-dev/conclave/internal/node/serving/rendercache"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )

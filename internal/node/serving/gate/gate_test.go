@@ -5,15 +5,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/rendercache"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/node/serving/rendercache"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 	"github.com/conclave-dev/conclave/test/harness"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// The tests of internal/node/httpapi cover the gate through every route. These use it without HTTP.
+// The tests of internal/node/serving/httpapi cover the gate through every route. These use it without HTTP.
 
 func newGate(t *testing.T) *Gate {
 	solo := harness.NewSolo()

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/node/problem"
-	"github.com/conclave-dev/conclave/internal/remedy"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )

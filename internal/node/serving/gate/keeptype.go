@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/textfile"
-	"github.com/conclave-dev/conclave/internal/format/valuekind"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/textfile"
+	"github.com/conclave-dev/conclave/internal/document/valuekind"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // The node keeps a key's type for "put --value" and for curl. A read by the client would need the permission to

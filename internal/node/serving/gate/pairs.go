@@ -3,8 +3,8 @@ package gate
 import (
 	"context"
 
-	"github.com/conclave-dev/conclave/internal/format/layered"
-	"github.com/conclave-dev/conclave/internal/node/rendercache"
+	"github.com/conclave-dev/conclave/internal/document/layered"
+	"github.com/conclave-dev/conclave/internal/node/serving/rendercache"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

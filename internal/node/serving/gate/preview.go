@@ -8,15 +8,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/effective"
-	"github.com/conclave-dev/conclave/internal/format/filepatch"
-	"github.com/conclave-dev/conclave/internal/format/layered"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/effective"
+	"github.com/conclave-dev/conclave/internal/document/filepatch"
+	"github.com/conclave-dev/conclave/internal/document/layered"
 	"github.com/conclave-dev/conclave/internal/node/problem"
-	"github.com/conclave-dev/conclave/internal/node/rollout/readerdoc"
 	"github.com/conclave-dev/conclave/internal/node/rollout/withdrawn"
+	"github.com/conclave-dev/conclave/internal/node/serving/readerdoc"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // maxPreviewFiles limits the changed files of one page of a preview.

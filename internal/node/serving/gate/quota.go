@@ -3,7 +3,7 @@ package gate
 import (
 	"fmt"
 
-	"github.com/conclave-dev/conclave/internal/node/limits"
+	"github.com/conclave-dev/conclave/internal/node/serving/limits"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )

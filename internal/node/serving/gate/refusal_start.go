@@ -10,14 +10,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/layered"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/layered"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
-	"github.com/conclave-dev/conclave/internal/node/rollout/readerdoc"
 	"github.com/conclave-dev/conclave/internal/node/rollout/withdrawn"
-	"github.com/conclave-dev/conclave/internal/remedy"
+	"github.com/conclave-dev/conclave/internal/node/serving/readerdoc"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // The start of a rollout is compared with the channel's stable release. That happens before the new release is made, so

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/contract/releasename"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/internal/node/rollout/withdrawn"
-	"github.com/conclave-dev/conclave/internal/releasename"
-	"github.com/conclave-dev/conclave/internal/remedy"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )

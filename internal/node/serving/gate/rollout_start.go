@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/conclave-dev/conclave/internal/contract/releasename"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
-	"github.com/conclave-dev/conclave/internal/releasename"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

@@ -5,10 +5,10 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // StartWrite applies WriteTimeout. Each write method calls it. A handler calls it too if

@@ -10,9 +10,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/conclave-dev/conclave/internal/node/audit"
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
-	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/node/serving/audit"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )

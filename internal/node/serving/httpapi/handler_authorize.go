@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/node/gate"
-	"github.com/conclave-dev/conclave/internal/node/identity"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/serving/gate"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
-	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
-	"github.com/conclave-dev/conclave/internal/node/identity"
-	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity/identitytest"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )

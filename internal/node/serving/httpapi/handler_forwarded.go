@@ -6,9 +6,9 @@ import (
 	"maps"
 	"net/http"
 
-	"github.com/conclave-dev/conclave/internal/node/forward"
-	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/serving/forward"
+	"github.com/conclave-dev/conclave/internal/node/serving/gate"
 )
 
 // ServeForwarded serves a read that a peer has forwarded, as if its client had sent it here. It

@@ -7,11 +7,11 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/internal/node/forward"
-	"github.com/conclave-dev/conclave/internal/node/gate"
+	"github.com/conclave-dev/conclave/internal/node/member/staleness"
 	"github.com/conclave-dev/conclave/internal/node/problem"
-	"github.com/conclave-dev/conclave/internal/node/staleness"
+	"github.com/conclave-dev/conclave/internal/node/serving/forward"
+	"github.com/conclave-dev/conclave/internal/node/serving/gate"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
 )
 
 // A linearizable read waits for a read barrier, which needs the leader and a quorum. If that is slow, the read

@@ -10,9 +10,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/conclave-dev/conclave/internal/node/forward"
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
-	"github.com/conclave-dev/conclave/internal/node/staleness"
+	"github.com/conclave-dev/conclave/internal/node/member/staleness"
+	"github.com/conclave-dev/conclave/internal/node/serving/forward"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/test/harness/bubble"

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // probe is a pair of requests: one exactly at a limit, and one just over it.
@@ -262,7 +262,7 @@ func testSources(t *testing.T) string {
 	t.Helper()
 	var all strings.Builder
 	for _, pattern := range []string{
-		"*_test.go", "../gate/*_test.go", "../../../pkg/config/*_test.go", "../../../pkg/config/internal/*/*_test.go",
+		"*_test.go", "../gate/*_test.go", "../../../../pkg/config/*_test.go", "../../../../pkg/config/internal/*/*_test.go",
 	} {
 		names, err := filepath.Glob(pattern)
 		if err != nil {
@@ -280,7 +280,7 @@ func testSources(t *testing.T) string {
 }
 
 func TestEveryDocumentedLimitHasTest(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/limits.md")
+	page, err := os.ReadFile("../../../../docs/reference/limits.md")
 	if err != nil {
 		t.Fatal(err)
 	}

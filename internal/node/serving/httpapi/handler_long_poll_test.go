@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/httpserver"
+	"github.com/conclave-dev/conclave/internal/system/httpserver"
 )
 
 func aPoll(method, version string, revision uint64, more string) string {

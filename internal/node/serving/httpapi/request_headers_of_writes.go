@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/skipsyntax"
+	"github.com/conclave-dev/conclave/internal/document/skipsyntax"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/config"
 )

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/node/rendercache"
+	"github.com/conclave-dev/conclave/internal/node/serving/rendercache"
 )
 
 // minGzipBytes is the smallest render or stream that is compressed. A smaller one fits a packet.

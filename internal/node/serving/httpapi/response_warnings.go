@@ -3,7 +3,7 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/conclave-dev/conclave/internal/remedy"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
 )
 
 // maxWriteHeaderBytes limits the headers that the handler of a write sets. By default, nginx turns a response with

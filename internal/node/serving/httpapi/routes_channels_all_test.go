@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
 	store "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

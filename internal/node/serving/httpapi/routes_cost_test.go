@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 	wide "github.com/conclave-dev/conclave/test/harness/widestore"
-	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // A costRow is a small request, and what its cost may grow with. In the request, $N is the number of the round, and

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/node/gate"
+	"github.com/conclave-dev/conclave/internal/node/serving/gate"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

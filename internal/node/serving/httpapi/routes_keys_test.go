@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // page is a page of a listing as clients see it.

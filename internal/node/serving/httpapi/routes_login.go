@@ -3,7 +3,7 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity"
 )
 
 // getLogin serves /v1/login, which tells a client at which OpenID Connect provider people sign in.

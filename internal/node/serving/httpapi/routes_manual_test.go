@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/httpserver"
-	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/serving/gate"
+	"github.com/conclave-dev/conclave/internal/system/httpserver"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -18,7 +18,7 @@ import (
 // tableBelow returns the rows of the first table of a page below a heading.
 func tableBelow(t *testing.T, name, heading string) (rows []string) {
 	t.Helper()
-	page, err := os.ReadFile("../../../" + name)
+	page, err := os.ReadFile("../../../../" + name)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/getkin/kin-openapi/routers"
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
 )
 
 // contract validates requests and responses against openapi.json.

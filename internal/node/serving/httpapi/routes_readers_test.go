@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/gate"
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/internal/node/problem"
-	"github.com/conclave-dev/conclave/internal/node/rendercache"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
+	"github.com/conclave-dev/conclave/internal/node/serving/gate"
+	"github.com/conclave-dev/conclave/internal/node/serving/rendercache"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // A render merges the keys of one or more layers (a prefix and its overlays, such as base/ and prod/) into one

@@ -13,7 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/node/gate"
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/internal/node/serving/gate"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
 )
 
 const checkedPolicy = `{"prefix":"app/","checks":["smoke"]}`

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/node/forward"
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
-	"github.com/conclave-dev/conclave/internal/node/staleness"
+	"github.com/conclave-dev/conclave/internal/node/member/staleness"
+	"github.com/conclave-dev/conclave/internal/node/serving/forward"
+	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

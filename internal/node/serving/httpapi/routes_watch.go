@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/gate"
+	"github.com/conclave-dev/conclave/internal/node/member/staleness"
 	"github.com/conclave-dev/conclave/internal/node/problem"
-	"github.com/conclave-dev/conclave/internal/node/staleness"
+	"github.com/conclave-dev/conclave/internal/node/serving/gate"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

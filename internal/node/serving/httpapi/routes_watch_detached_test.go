@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/httpserver"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/internal/system/httpserver"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func TestWatchesSayGoodbyeBeforeTheEnd(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/member/staleness"
 	"github.com/conclave-dev/conclave/internal/node/problem"
-	"github.com/conclave-dev/conclave/internal/node/staleness"
 )
 
 // A stale member can't keep up with the cluster, so its watches would silently lag. It ends them with the event

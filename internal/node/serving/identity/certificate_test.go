@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/internal/trust/pki"
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/node/serving/identity/identitytest"
 )
 
 func TestKeyWithoutUseCountsAndSkippedKeysAreExplained(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
 )
 
 // This file explains mistakes in the identity file, the JSON file (admin.IdentityFile) that tells a node which

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/internal/node/tokenfile"
+	"github.com/conclave-dev/conclave/internal/contract/admin"
+	"github.com/conclave-dev/conclave/internal/system/bounded"
+	"github.com/conclave-dev/conclave/internal/trust/tokenfile"
 )
 
 const reloadInterval = time.Second

@@ -3,7 +3,7 @@ package limits
 import (
 	"slices"
 
-	"github.com/conclave-dev/conclave/internal/sizing"
+	"github.com/conclave-dev/conclave/internal/contract/sizing"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
-	"github.com/conclave-dev/conclave/internal/node/rendercache"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
+	"github.com/conclave-dev/conclave/internal/node/serving/rendercache"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/node/rendercache"
+	"github.com/conclave-dev/conclave/internal/contract/releasename"
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
-	"github.com/conclave-dev/conclave/internal/releasename"
+	"github.com/conclave-dev/conclave/internal/node/serving/rendercache"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // A reader requests a channel's document in one of two forms:

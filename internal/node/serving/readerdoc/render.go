@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/rendercache"
+	"github.com/conclave-dev/conclave/internal/node/serving/rendercache"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/internal/node/problem"
-	"github.com/conclave-dev/conclave/internal/remedy"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // This file fills in a new Document after a cache miss. The first request for it, in Cache.Get, lists the

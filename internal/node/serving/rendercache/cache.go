@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // Cache holds rendered documents. It is safe for concurrent use.

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/layered"
+	"github.com/conclave-dev/conclave/internal/document"
+	"github.com/conclave-dev/conclave/internal/document/layered"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // A render merges the keys of one or more layers (a prefix and its overlays, such as base/ and prod/) into one

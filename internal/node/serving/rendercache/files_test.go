@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/remedy"
-	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
+	"github.com/conclave-dev/conclave/internal/document"
 )
 
 func TestWarningsAndSourcesFitHeaderLimit(t *testing.T) {

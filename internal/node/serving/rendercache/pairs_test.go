@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 const poolSchema = `{"required":["pool"],"properties":{"pool":{"type":"integer"},"hosts":{"minItems":2}}}`

@@ -3,7 +3,7 @@ package logcmd
 import (
 	"cmp"
 
-	"github.com/conclave-dev/conclave/internal/feature"
+	"github.com/conclave-dev/conclave/internal/contract/feature"
 	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )

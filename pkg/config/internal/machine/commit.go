@@ -3,7 +3,7 @@ package machine
 import (
 	"cmp"
 
-	"github.com/conclave-dev/conclave/internal/feature"
+	"github.com/conclave-dev/conclave/internal/contract/feature"
 	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/feature"
+	"github.com/conclave-dev/conclave/internal/contract/feature"
 	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )

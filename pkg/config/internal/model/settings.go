@@ -1,6 +1,6 @@
 package model
 
-import "github.com/conclave-dev/conclave/internal/feature"
+import "github.com/conclave-dev/conclave/internal/contract/feature"
 
 // Settings are the limits of the whole store. They are replicated, and no member's flag
 // overrides them. In PutSettings, a field that is 0 gets its default.

@@ -13,7 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/machine"
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 func heapAfterCollection() int64 {

@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 
 /** A shorter CONSOLE_TIMEOUT_MS makes a failing test end sooner. */
 export const TIMEOUT = Number(process.env.CONSOLE_TIMEOUT_MS ?? 60_000);
-const program = process.env.CONCLAVE_NODE ?? fileURLToPath(new URL('../../../bin/node', import.meta.url));
+const program = process.env.CONCLAVE_NODE ?? fileURLToPath(new URL('../../../../bin/node', import.meta.url));
 
 /** Repeats check until it returns a truthy value without throwing. */
 export async function until(what, check) {

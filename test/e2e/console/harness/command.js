@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { until } from './cluster.js';
 
-const program = process.env.CONCLAVE ?? fileURLToPath(new URL('../../../bin/conclave', import.meta.url));
+const program = process.env.CONCLAVE ?? fileURLToPath(new URL('../../../../bin/conclave', import.meta.url));
 
 export class User {
   /** The combined output of all the user's commands. */

@@ -1,6 +1,6 @@
 // Writes and reads test data through the API.
 import { createHash, randomBytes } from 'node:crypto';
-import { typeFor } from '../../../internal/node/console/static/lib/value.js';
+import { typeFor } from '../../../../internal/node/console/static/lib/value.js';
 
 const keyURL = (path) => `/v1/kv/${path.split('/').map(encodeURIComponent).join('/')}`;
 

@@ -11,7 +11,7 @@ export default async function* report(source) {
   for await (const { type, data } of source) {
     if (type !== 'test:pass' && type !== 'test:fail') continue;
     const name = data.name.replaceAll('/', ' '); // To the runner, a slash means a subtest.
-    const test = { Package: `test/console/${basename(data.file ?? '')}`, Test: data.nesting > 0 ? `subtest/${name}` : name };
+    const test = { Package: `test/e2e/console/${basename(data.file ?? '')}`, Test: data.nesting > 0 ? `subtest/${name}` : name };
     if (data.skip) {
       record({ ...test, Action: 'output', Output: `${basename(data.file ?? '')}:${data.line}: ${data.skip}\n` });
       record({ ...test, Action: 'skip' });

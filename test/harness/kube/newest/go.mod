@@ -1,4 +1,4 @@
-module github.com/conclave-dev/conclave/test/kube/newest
+module github.com/conclave-dev/conclave/test/harness/kube/newest
 
 go 1.26.0
 

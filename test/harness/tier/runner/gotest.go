@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // runTests runs go test. It prints a line for each package, and the output of each failed test.

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
 // skipPrefix starts a line that reports a skip.

@@ -36,7 +36,7 @@ func Hunt(ctx context.Context, root, dir string, bug Bug, budget int) (Catch, er
 	}
 	binary := filepath.Join(dir, "sim.test")
 	if out, err := command(ctx, root, "go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay,
-		"-o", binary, "./test/sim"); err != nil {
+		"-o", binary, "./test/sim/cluster"); err != nil {
 		return Catch{}, fmt.Errorf("%s: build: %w\n%s", bug.Name, err, out)
 	}
 	out, err := command(ctx, root, binary, "-test.run", "^TestSeeds$", "-test.timeout", "0",

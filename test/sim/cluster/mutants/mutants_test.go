@@ -17,10 +17,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/test/tier"
+	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
-const root = "../../.."
+const root = "../../../.."
 
 var (
 	only  = flag.String("only", "", "for TestHunt: these numbers, with commas between")

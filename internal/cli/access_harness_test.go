@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/internal/node/serving/audit"
-	"github.com/conclave-dev/conclave/internal/node/serving/gate"
 	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/serving/identity"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -34,7 +34,7 @@ type apiFixture struct {
 func newAPIFixture(t *testing.T) *apiFixture { return newAPIFixtureWithReaders(t, nil) }
 
 // newAPIFixtureWithReaders is newAPIFixture with a table for the readers' reports. Without one, the API drops them.
-func newAPIFixtureWithReaders(t *testing.T, readers gate.Readers) *apiFixture {
+func newAPIFixtureWithReaders(t *testing.T, readers rollout.Readers) *apiFixture {
 	t.Chdir(t.TempDir())
 	t.Setenv("TMPDIR", t.TempDir())
 	g := &apiFixture{t: t}

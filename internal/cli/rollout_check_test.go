@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/node/rollout"
-	"github.com/conclave-dev/conclave/internal/node/serving/gate"
 	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/test/harness/tier"
@@ -34,7 +33,7 @@ func (l eagerLeader) Progress(ctx context.Context, _ uint64) (*rollout.Progress,
 		BakeLeftMillis: 3000, Readers: []string{"pod-1", "pod-2"}}, nil
 }
 
-func (l eagerLeader) Pass(ctx context.Context, result gate.CheckResult) error {
+func (l eagerLeader) Pass(ctx context.Context, result rollout.CheckResult) error {
 	return l.change(ctx, rollout.Complete(l.store.Current().Channel("pay", "live"), result.Check+" passed"))
 }
 

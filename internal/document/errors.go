@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
-	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
 // Some of this package's exported types are aliases, because its internal packages need them too. Godoc shows no
@@ -14,9 +14,9 @@ import (
 
 var (
 	// ErrInvalid matches every InvalidError.
-	ErrInvalid = model.ErrInvalid
+	ErrInvalid = input.ErrInvalid
 	// ErrTooLarge means that a value or document exceeds its limit.
-	ErrTooLarge = model.ErrTooLarge
+	ErrTooLarge = input.ErrTooLarge
 	// ErrSchema matches every SchemaError.
 	ErrSchema = errors.New("the value doesn't satisfy the schema")
 	// ErrRender matches every RenderError.
@@ -27,17 +27,17 @@ var (
 // ErrInvalid. It quotes names, never values.
 //
 // What is the part, as in "key" or "cursor", and Reason says why.
-type InvalidError = model.InvalidError
+type InvalidError = input.InvalidError
 
 func invalid(what, reason string, args ...any) error {
-	return model.Invalidf(what, reason, args...)
+	return input.Invalidf(what, reason, args...)
 }
 
 // MaxValueBytes is the size of the largest value: 2 MiB.
-const MaxValueBytes = model.MaxValueBytes
+const MaxValueBytes = input.MaxValueBytes
 
 // CheckSize returns ErrTooLarge for a value over MaxValueBytes.
-func CheckSize(value []byte) error { return model.CheckValueSize(value) }
+func CheckSize(value []byte) error { return input.CheckValueSize(value) }
 
 // DecodeError says why a value is not a valid document. It never quotes the value. A pointer to it is an error.
 // It has these fields and one more method:

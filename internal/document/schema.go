@@ -15,16 +15,16 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/internal/document/internal/plain"
 	"github.com/conclave-dev/conclave/internal/document/textfile"
-	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
 // These constants limit the size of a schema. maxSchemaSteps separately limits the work of a validation.
 const (
 	// MaxSchemaBytes is the size of the largest schema.
-	MaxSchemaBytes = model.MaxSchemaBytes // 256 << 10
+	MaxSchemaBytes = input.MaxSchemaBytes // 256 << 10
 	// MaxSchemaNodes limits a schema's objects, arrays and scalars. MaxSubschemas limits its
 	// schemas with keywords, including the root.
 	MaxSchemaNodes = 10_000

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
@@ -41,7 +42,7 @@ func (r *Rollback) Encode() ([]byte, error) { return logcmd.EncodeWithMeta(r.com
 
 func (r *Rollback) command() ([]byte, logcmd.WriteMeta, error) {
 	if r.ToRelease != "" {
-		return nil, logcmd.WriteMeta{}, model.Invalidf("release",
+		return nil, logcmd.WriteMeta{}, input.Invalidf("release",
 			"a rollback to a release depends on the state; use Store.Rollback")
 	}
 	fields := r.fields()
@@ -69,7 +70,7 @@ func (r *Rollback) Check() error {
 		_, err := r.Encode()
 		return err
 	case r.To != 0:
-		return model.Invalidf("release", "roll back to a revision or to a release, not both")
+		return input.Invalidf("release", "roll back to a revision or to a release, not both")
 	default:
 		return r.releaseFields().Check()
 	}

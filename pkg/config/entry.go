@@ -4,6 +4,7 @@ import (
 	"mime"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
@@ -47,7 +48,7 @@ func CheckPrefix(s string) error { return model.CheckPrefix(s) }
 
 const (
 	// MaxValueBytes is the size of the largest value: 2 MiB.
-	MaxValueBytes = model.MaxValueBytes // 2 << 20
+	MaxValueBytes = input.MaxValueBytes // 2 << 20
 	// MaxMediaTypeBytes is the length of the longest media type, parameters
 	// included.
 	MaxMediaTypeBytes = model.MaxMediaTypeBytes // 255
@@ -71,10 +72,10 @@ func CheckMediaType(s string) error {
 	}
 	name, _, err := mime.ParseMediaType(s)
 	if err != nil {
-		return model.Invalidf("media type", "%q: %v", s, err)
+		return input.Invalidf("media type", "%q: %v", s, err)
 	}
 	if !strings.Contains(name, "/") {
-		return model.Invalidf("media type", "%q has no subtype, as in \"text/plain\" or \"application/json\"", s)
+		return input.Invalidf("media type", "%q has no subtype, as in \"text/plain\" or \"application/json\"", s)
 	}
 	return nil
 }

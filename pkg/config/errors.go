@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
@@ -12,9 +13,9 @@ import (
 var (
 	// ErrInvalid means that the request can never succeed. An InvalidError names the wrong
 	// part. Nothing was applied.
-	ErrInvalid = model.ErrInvalid
+	ErrInvalid = input.ErrInvalid
 	// ErrTooLarge means that a value or command exceeds its limit. Nothing was applied.
-	ErrTooLarge = model.ErrTooLarge
+	ErrTooLarge = input.ErrTooLarge
 	// ErrNotFound means that there was nothing to delete. Nothing was applied.
 	ErrNotFound = model.ErrNotFound
 	// ErrConflict means that a precondition failed. A ConflictError has the key's revision.
@@ -106,7 +107,7 @@ var (
 // ErrInvalid. It quotes names, never values.
 //
 // What is the part, as in "key" or "cursor", and Reason says why.
-type InvalidError = model.InvalidError
+type InvalidError = input.InvalidError
 
 // ConflictError describes a failed precondition. It is an ErrConflict.
 //

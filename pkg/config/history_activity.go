@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
 	"github.com/conclave-dev/conclave/pkg/config/internal/machine"
@@ -122,7 +123,7 @@ func (o *ActivityOptions) check() error {
 		return err
 	}
 	if o.Limit < 0 || o.Limit > MaxTimelineLimit {
-		return model.Invalidf("limit", "it is %d and must be 1 to %d", o.Limit, MaxTimelineLimit)
+		return input.Invalidf("limit", "it is %d and must be 1 to %d", o.Limit, MaxTimelineLimit)
 	}
 	return nil
 }

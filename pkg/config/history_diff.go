@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
@@ -111,7 +112,7 @@ func (o *DiffOptions) check(namespace string) error {
 		return err
 	}
 	if o.Limit < 0 || o.Limit > MaxListLimit {
-		return model.Invalidf("limit", "%d is outside 1 to %d", o.Limit, MaxListLimit)
+		return input.Invalidf("limit", "%d is outside 1 to %d", o.Limit, MaxListLimit)
 	}
 	return nil
 }

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
@@ -58,7 +58,7 @@ func (v *View) Timeline(namespace string, o TimelineOptions) (Timeline, error) {
 		return Timeline{}, err
 	}
 	if o.Limit < 0 || o.Limit > MaxTimelineLimit {
-		return Timeline{}, model.Invalidf("limit", "it is %d and must be 1 to %d", o.Limit, MaxTimelineLimit)
+		return Timeline{}, input.Invalidf("limit", "it is %d and must be 1 to %d", o.Limit, MaxTimelineLimit)
 	}
 	var page Timeline
 	limit := cmp.Or(o.Limit, defaultTimelineLimit)

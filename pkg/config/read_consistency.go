@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
@@ -85,22 +86,22 @@ func (o ReadOptions) withTimeout(ctx context.Context) (context.Context, context.
 
 func (o ReadOptions) check() error {
 	if o.Level > Local {
-		return model.Invalidf("consistency", "level %d is unknown", o.Level)
+		return input.Invalidf("consistency", "level %d is unknown", o.Level)
 	}
 	if o.At > model.MaxRevision {
-		return model.Invalidf("revision", "%d is above the highest possible revision", o.At)
+		return input.Invalidf("revision", "%d is above the highest possible revision", o.At)
 	}
 	if o.MinRevision != 0 && o.Level != Session {
-		return model.Invalidf("consistency", "a minimum revision needs session consistency, not %v", o.Level)
+		return input.Invalidf("consistency", "a minimum revision needs session consistency, not %v", o.Level)
 	}
 	if o.MaxStaleness != 0 && o.Level != Bounded {
-		return model.Invalidf("consistency", "a maximum staleness needs bounded consistency, not %v", o.Level)
+		return input.Invalidf("consistency", "a maximum staleness needs bounded consistency, not %v", o.Level)
 	}
 	if o.MaxStaleness < 0 {
-		return model.Invalidf("consistency", "a maximum staleness of %v is negative", o.MaxStaleness)
+		return input.Invalidf("consistency", "a maximum staleness of %v is negative", o.MaxStaleness)
 	}
 	if o.Timeout < 0 {
-		return model.Invalidf("timeout", "%v is negative", o.Timeout)
+		return input.Invalidf("timeout", "%v is negative", o.Timeout)
 	}
 	return nil
 }

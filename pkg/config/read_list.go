@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
@@ -58,10 +59,10 @@ func (o *ListOptions) check() error {
 		return err
 	}
 	if o.Delimiter != "" && o.Delimiter != model.Delimiter {
-		return model.Invalidf("delimiter", "%q is not supported; use %q", o.Delimiter, model.Delimiter)
+		return input.Invalidf("delimiter", "%q is not supported; use %q", o.Delimiter, model.Delimiter)
 	}
 	if o.Limit < 0 || o.Limit > MaxListLimit {
-		return model.Invalidf("limit", "%d is outside 1 to %d", o.Limit, MaxListLimit)
+		return input.Invalidf("limit", "%d is outside 1 to %d", o.Limit, MaxListLimit)
 	}
 	return nil
 }
@@ -179,21 +180,21 @@ func (c *cursorFields) encode() (string, error) {
 func decodeCursor(namespace string, o ListOptions) (cursorFields, error) {
 	var c cursorFields
 	if len(o.Cursor) > maxCursorBytes {
-		return c, model.Invalidf("cursor", "it has %d bytes; the limit is %d", len(o.Cursor), maxCursorBytes)
+		return c, input.Invalidf("cursor", "it has %d bytes; the limit is %d", len(o.Cursor), maxCursorBytes)
 	}
 	data, err := base64.RawURLEncoding.DecodeString(o.Cursor)
 	if err != nil {
-		return c, model.Invalidf("cursor", "%v", err)
+		return c, input.Invalidf("cursor", "%v", err)
 	}
 	if err := codec.DecodeFields(data, cursorFieldCount, &c); err != nil {
-		return c, model.Invalidf("cursor", "not a cursor of this store (%v); pass next from the previous page unchanged", err)
+		return c, input.Invalidf("cursor", "not a cursor of this store (%v); pass next from the previous page unchanged", err)
 	}
 	if c.Namespace != namespace || c.Prefix != o.Prefix || c.Delimiter != o.Delimiter {
-		return c, model.Invalidf("cursor", "it belongs to another listing; use namespace %q, prefix %q, delimiter %q",
+		return c, input.Invalidf("cursor", "it belongs to another listing; use namespace %q, prefix %q, delimiter %q",
 			c.Namespace, c.Prefix, c.Delimiter)
 	}
 	if err := CheckPrefix(c.Last); err != nil {
-		return c, model.Invalidf("cursor", "%v", err)
+		return c, input.Invalidf("cursor", "%v", err)
 	}
 	return c, nil
 }

@@ -7,8 +7,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/access"
-	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
 const (
@@ -59,10 +59,10 @@ func (s *Store) Search(
 
 func checkSearch(text string, list ListOptions) error {
 	if len(text) > MaxSearchBytes || !utf8.ValidString(text) {
-		return model.Invalidf("search", "it must be at most %d bytes of UTF-8", MaxSearchBytes)
+		return input.Invalidf("search", "it must be at most %d bytes of UTF-8", MaxSearchBytes)
 	}
 	if list.Delimiter != "" {
-		return model.Invalidf("search", "use a search or a delimiter, not both")
+		return input.Invalidf("search", "use a search or a delimiter, not both")
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
@@ -67,7 +68,7 @@ func (p *PutSettings) encode(maxLevel uint64) ([]byte, error) {
 	model.SetDefault(&settings.HistoryBytes, model.DefaultHistoryBytes)
 	model.SetDefault(&settings.IdempotencyWindowMillis, model.DefaultIdempotencyWindowMillis)
 	if settings.FeatureLevel > maxLevel {
-		return nil, model.Invalidf("settings", "feature level %d is unknown; this version supports up to %d",
+		return nil, input.Invalidf("settings", "feature level %d is unknown; this version supports up to %d",
 			settings.FeatureLevel, maxLevel)
 	}
 	fields := logcmd.PutSettings{

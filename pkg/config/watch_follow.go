@@ -3,6 +3,7 @@ package config
 import (
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 	"github.com/conclave-dev/conclave/pkg/config/internal/notify"
@@ -45,7 +46,7 @@ func (s *Store) newFollower(namespace, prefix string, from uint64) (*Follower, e
 		return nil, err
 	}
 	if from > model.MaxRevision {
-		return nil, model.Invalidf("revision", "%d is above the highest possible revision", from)
+		return nil, input.Invalidf("revision", "%d is above the highest possible revision", from)
 	}
 	return &Follower{store: s, scope: WatchPrefix(namespace, prefix), cursor: from,
 		divergenceRepairs: s.state.View().divergenceRepairs}, nil

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/internal/document/textfile"
-	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
 // maxClipBytes limits a text that an error quotes, because names in documents and schemas may be long.
@@ -122,4 +122,4 @@ func (e *RenderError) Error() string {
 func (e *RenderError) Is(target error) bool { return target == ErrRender }
 
 // ErrRenderTooLarge means that a document exceeds MaxRenderBytes.
-var ErrRenderTooLarge = fmt.Errorf("%w: the document exceeds %d bytes", model.ErrTooLarge, MaxRenderBytes)
+var ErrRenderTooLarge = fmt.Errorf("%w: the document exceeds %d bytes", input.ErrTooLarge, MaxRenderBytes)

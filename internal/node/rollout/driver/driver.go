@@ -8,7 +8,6 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
-	"github.com/conclave-dev/conclave/internal/node/serving/gate"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
@@ -78,7 +77,7 @@ func (d *Driver) Answer(ctx context.Context, from raft.MemberID, request []byte)
 }
 
 // Readers returns the leader's table of readers, for package gate, which serves the clients' requests.
-func (d *Driver) Readers() gate.Readers { return d.readers }
+func (d *Driver) Readers() rollout.Readers { return d.readers }
 
 // Rollouts returns the gate's access to the progress and checks of running rollouts.
-func (d *Driver) Rollouts() gate.Rollouts { return d.rollouts }
+func (d *Driver) Rollouts() rollout.Rollouts { return d.rollouts }

@@ -13,24 +13,6 @@ import (
 // moves the readers to a candidate release in steps. This file writes channels, and asks the leader about
 // their rollouts.
 
-// Rollouts gives access to the leader's in-memory state of running rollouts. A rollout's ID is its start
-// revision.
-type Rollouts interface {
-	// Progress returns the rollout's progress as of the leader's last evaluation, or nil if there is none yet.
-	Progress(ctx context.Context, start uint64) (*rollout.Progress, error)
-	// Pass records a check's result.
-	Pass(context.Context, CheckResult) error
-}
-
-// CheckResult says that a check passed during a step or, if Pending is set, has no result yet. A check is an
-// external test that the channel's policy names.
-type CheckResult struct {
-	// Start is the rollout's ID, and Step the step during which the check ran.
-	Start, Step uint64
-	Check       string
-	Pending     bool `json:"-"`
-}
-
 // progressTimeout limits the request to the leader for a rollout's progress. It is short, because a response can
 // do without the progress.
 const progressTimeout = time.Second
@@ -75,7 +57,7 @@ func (c *Call) Progress(ctx context.Context, channel *config.Channel) (*rollout.
 
 // reportCheck sends a check's result to the leader, if the newest access rules still allow the call. The leader
 // keeps the result only in memory, so a failure is marked as having written nothing to the store.
-func (c *Call) reportCheck(ctx context.Context, result CheckResult) error {
+func (c *Call) reportCheck(ctx context.Context, result rollout.CheckResult) error {
 	if err := c.accessErrorOr(nil); err != nil || c.gate.options.Rollouts == nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/conclave-dev/conclave/internal/node/member/staleness"
+	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/internal/node/rollout/pending"
 	"github.com/conclave-dev/conclave/internal/node/serving/audit"
 	"github.com/conclave-dev/conclave/internal/node/serving/identity"
@@ -33,8 +34,8 @@ type Options struct {
 	Audit             *audit.Log
 	InitialAccessMode access.Mode
 	Hold              func() error
-	Readers           Readers
-	Rollouts          Rollouts
+	Readers           rollout.Readers
+	Rollouts          rollout.Rollouts
 	Staleness         *staleness.Signal
 	// PutSettings replaces the store's method of that name.
 	PutSettings func(context.Context, config.PutSettings) (config.Result, error)

@@ -12,14 +12,6 @@ import (
 // report: it says whether the reader has accepted or rejected its document. The leader keeps the reports in a
 // table, and decides on rollouts from them.
 
-// Readers gives access to the leader's table of readers.
-type Readers interface {
-	// Report queues a report for the leader, and returns at once.
-	Report(readertable.Report)
-	// List fetches a page of readers from the leader.
-	List(context.Context, readertable.Query) (readertable.Page, error)
-}
-
 // Report sends a reader's report to the leader under the caller's identity. It drops the report unless the
 // newest rules allow the call.
 //

@@ -105,7 +105,7 @@ func (c *Call) applyToRunningRollout(
 				rollout.ErrState, running.Step, channel.Policy.Checks)
 		}
 		// The result goes to the leader's memory, and the stored channel stays unchanged.
-		result := CheckResult{Start: running.Start, Step: a.Step, Check: a.Check, Pending: a.Action == "pending"}
+		result := rollout.CheckResult{Start: running.Start, Step: a.Step, Check: a.Check, Pending: a.Action == "pending"}
 		return channel, c.reportCheck(ctx, result)
 	}
 }

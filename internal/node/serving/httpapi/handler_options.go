@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/member/staleness"
+	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/internal/node/serving/audit"
 	"github.com/conclave-dev/conclave/internal/node/serving/gate"
 	"github.com/conclave-dev/conclave/internal/node/serving/identity"
@@ -41,9 +42,9 @@ type Options struct {
 	// and ConfigChannels are exempt. By default reads are never blocked.
 	Hold func() error
 	// Readers takes readers' reports and lists them. By default reports are dropped.
-	Readers gate.Readers
+	Readers rollout.Readers
 	// Rollouts receives the results of rollout checks, and reports progress. By default results are dropped.
-	Rollouts gate.Rollouts
+	Rollouts rollout.Rollouts
 	// Staleness says whether this member is stale. By default it never is.
 	Staleness *staleness.Signal
 	// Forwarder sends slow linearizable reads to peers. By default no read is forwarded.

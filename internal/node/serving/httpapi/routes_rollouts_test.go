@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/node/rollout"
-	"github.com/conclave-dev/conclave/internal/node/serving/gate"
 	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
 )
 
@@ -18,7 +17,7 @@ type fakeRollouts struct {
 	progress rollout.Progress
 	// beforeProgress, unless nil, runs while a member waits for the progress.
 	beforeProgress func()
-	results        []gate.CheckResult
+	results        []rollout.CheckResult
 }
 
 func (f *fakeRollouts) Progress(context.Context, uint64) (*rollout.Progress, error) {
@@ -28,7 +27,7 @@ func (f *fakeRollouts) Progress(context.Context, uint64) (*rollout.Progress, err
 	return &f.progress, nil
 }
 
-func (f *fakeRollouts) Pass(_ context.Context, result gate.CheckResult) error {
+func (f *fakeRollouts) Pass(_ context.Context, result rollout.CheckResult) error {
 	f.results = append(f.results, result)
 	return nil
 }
@@ -77,7 +76,7 @@ func TestCheckResultNeedsKnownCheckAndBegunStep(t *testing.T) {
 		a.do(checkResultOf(action, id-1, 1, "smoke")).wantProblem(t, 409, "channel_state")
 		a.do(checkResultOf(action, id, 1, "smoke")).want(t, 200, "-")
 	}
-	want := []gate.CheckResult{{Start: id, Step: 1, Check: "smoke", Pending: true}, {Start: id, Step: 1, Check: "smoke"}}
+	want := []rollout.CheckResult{{Start: id, Step: 1, Check: "smoke", Pending: true}, {Start: id, Step: 1, Check: "smoke"}}
 	if !slices.Equal(leader.results, want) {
 		t.Errorf("the leader got the results %+v, want %+v", leader.results, want)
 	}

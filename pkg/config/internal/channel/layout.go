@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/contract/feature"
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
@@ -45,7 +46,7 @@ func Decode(data []byte) (*Channel, error) {
 	}
 	// Re-encoding detects truncated input, extra bytes, and numbers that overflowed their fields.
 	if !bytes.Equal(Encode(c), data) {
-		return nil, model.Invalidf("channel", "its %d bytes don't match the stored layout", len(data))
+		return nil, input.Invalidf("channel", "its %d bytes don't match the stored layout", len(data))
 	}
 	if err := checkRollout(c); err != nil {
 		return nil, err
@@ -128,19 +129,19 @@ func checkRollout(c *Channel) error {
 	hasRollout := r.State != RolloutNone
 	hasRelease := r.Release.Name != ""
 	if r.State > RolloutUndone || r.Cut > CutAll || hasRollout != hasRelease {
-		return model.Invalidf("channel", "a rollout can't have state %d, cut %d and release %.80q", r.State, r.Cut,
+		return input.Invalidf("channel", "a rollout can't have state %d, cut %d and release %.80q", r.State, r.Cut,
 			r.Release.Name)
 	}
 	hasReaders := r.Step != 0 || r.First != "" || r.Cut != 0
 	if c.AwaitsApproval() && hasReaders {
-		return model.Invalidf("channel", "release %.80q can't have readers before its approval", r.Release.Name)
+		return input.Invalidf("channel", "release %.80q can't have readers before its approval", r.Release.Name)
 	}
 	textsFit := max(len(r.Starter), len(r.ApprovedBy)) <= model.MaxAuthorBytes &&
 		len(r.First) <= MaxReaderNameBytes &&
 		max(len(r.Reason), len(r.Message)) <= MaxRolloutReasonBytes &&
 		max(len(c.Stable.Name), len(c.Previous.Name), len(r.Release.Name)) <= model.MaxReleaseNameBytes
 	if !textsFit {
-		return model.Invalidf("channel", "a reason may have %d bytes, a starter or approver %d, a reader's name %d and a release's name %d",
+		return input.Invalidf("channel", "a reason may have %d bytes, a starter or approver %d, a reader's name %d and a release's name %d",
 			MaxRolloutReasonBytes, model.MaxAuthorBytes, MaxReaderNameBytes, model.MaxReleaseNameBytes)
 	}
 	return nil
@@ -202,10 +203,10 @@ func (in *channelReader) readFleet(c *Channel) error {
 	f.Documents = readList(in, MaxRolloutDocuments, in.document)
 	switch {
 	case !fleetFitsLimits(c):
-		return model.Invalidf("channel", "a reason may have %d bytes and a document's name %d; a rollout may record %d documents and spare %d readers",
+		return input.Invalidf("channel", "a reason may have %d bytes and a document's name %d; a rollout may record %d documents and spare %d readers",
 			MaxRolloutReasonBytes, MaxDocumentNameBytes, MaxRolloutDocuments, MaxSparedReaders)
 	case c.AwaitsApproval() && (f.Wide || len(f.Documents) > 0):
-		return model.Invalidf("channel", "release %.80q can't have readers before its approval", c.Rollout.Release.Name)
+		return input.Invalidf("channel", "release %.80q can't have readers before its approval", c.Rollout.Release.Name)
 	}
 	return checkSteps(f.Steps)
 }
@@ -282,7 +283,7 @@ func (in *channelReader) readAttempt(a *Attempt) error {
 	a.ScheduledRetries = in.Uvarint()
 	unpackFlags(in.Uvarint(), a.flags()...)
 	if !a.Retry.Valid() || !a.Cause.Valid() || len(a.Failed.Name) > MaxDocumentNameBytes {
-		return model.Invalidf("channel", "a rollout can't have the retry %.20q, the cause %.20q and the failed document %.80q",
+		return input.Invalidf("channel", "a rollout can't have the retry %.20q, the cause %.20q and the failed document %.80q",
 			a.Retry, a.Cause, a.Failed.Name)
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
@@ -30,7 +31,7 @@ func ParseStep(text string) (Step, error) {
 	if percent, err := strconv.ParseUint(digits, 10, 8); isShare && err == nil && percent >= 1 && percent <= 100 {
 		return Step(percent), nil
 	}
-	return 0, model.Invalidf("channel", `step %.20q must be "1" for one reader, or a share from "1%%" to "100%%"`, text)
+	return 0, input.Invalidf("channel", `step %.20q must be "1" for one reader, or a share from "1%%" to "100%%"`, text)
 }
 
 // String returns the text that ParseStep reads.
@@ -90,15 +91,15 @@ const (
 func (p *Policy) Check() error {
 	for _, subject := range p.Reporters {
 		if err := access.CheckSubject(subject); err != nil {
-			return model.Invalidf("channel", "reporters: %v", err)
+			return input.Invalidf("channel", "reporters: %v", err)
 		}
 	}
 	for _, subject := range p.Approvers {
 		if subject == access.Anonymous || subject == access.Admin {
-			return model.Invalidf("channel", "approvers: %s names no person, and can't approve; remove it", subject)
+			return input.Invalidf("channel", "approvers: %s names no person, and can't approve; remove it", subject)
 		}
 		if err := access.CheckSubject(subject); err != nil {
-			return model.Invalidf("channel", "approvers: %v", err)
+			return input.Invalidf("channel", "approvers: %v", err)
 		}
 	}
 	return p.checkLimits()
@@ -108,20 +109,20 @@ func (p *Policy) Check() error {
 func (p *Policy) checkLimits() error {
 	switch {
 	case len(p.Steps) == 0 || max(len(p.Steps), len(p.Checks), len(p.Reporters), len(p.Approvers)) > MaxChannelItems:
-		return model.Invalidf("channel", "it has %d steps, %d checks, %d reporters and %d approvers; it needs a step, and may have %d of each",
+		return input.Invalidf("channel", "it has %d steps, %d checks, %d reporters and %d approvers; it needs a step, and may have %d of each",
 			len(p.Steps), len(p.Checks), len(p.Reporters), len(p.Approvers), MaxChannelItems)
 	case p.Bake < 0 || p.Bake > maxStepTime:
-		return model.Invalidf("channel", "bake is %v and must be between 0s and %v", p.Bake, maxStepTime)
+		return input.Invalidf("channel", "bake is %v and must be between 0s and %v", p.Bake, maxStepTime)
 	case p.Timeout < time.Second || p.Timeout > maxStepTime:
-		return model.Invalidf("channel", "timeout is %v and must be between 1s and %v", p.Timeout, maxStepTime)
+		return input.Invalidf("channel", "timeout is %v and must be between 1s and %v", p.Timeout, maxStepTime)
 	case p.Silence < time.Second || p.Silence > maxSilence:
-		return model.Invalidf("channel", "silence is %v and must be between 1s and %v", p.Silence, maxSilence)
+		return input.Invalidf("channel", "silence is %v and must be between 1s and %v", p.Silence, maxSilence)
 	case p.TolerancePercent > maxTolerancePercent:
-		return model.Invalidf("channel", "tolerance is %d%% and must be at most %d%%", p.TolerancePercent,
+		return input.Invalidf("channel", "tolerance is %d%% and must be at most %d%%", p.TolerancePercent,
 			maxTolerancePercent)
 	case slices.ContainsFunc(slices.Concat(p.Reporters, p.Approvers),
 		func(subject string) bool { return len(subject) > model.MaxAuthorBytes }):
-		return model.Invalidf("channel", "a reporter or approver has more than %d bytes", model.MaxAuthorBytes)
+		return input.Invalidf("channel", "a reporter or approver has more than %d bytes", model.MaxAuthorBytes)
 	}
 	if err := checkSteps(p.Steps); err != nil {
 		return err
@@ -131,7 +132,7 @@ func (p *Policy) checkLimits() error {
 			return err
 		}
 		if slices.Contains(p.Checks[:i], check) {
-			return model.Invalidf("channel", "check %s is named twice", check)
+			return input.Invalidf("channel", "check %s is named twice", check)
 		}
 	}
 	return cmp.Or(model.CheckPrefix(p.Prefix), model.CheckLayers("channel", p.Prefix, p.Layers))
@@ -140,7 +141,7 @@ func (p *Policy) checkLimits() error {
 func checkSteps(steps []Step) error {
 	for i, step := range steps {
 		if step > 100 || (i > 0 && step <= steps[i-1]) {
-			return model.Invalidf("channel", "the steps %v must grow up to at most 100%%, as in 1,10%%,50%%,100%%",
+			return input.Invalidf("channel", "the steps %v must grow up to at most 100%%, as in 1,10%%,50%%,100%%",
 				steps)
 		}
 	}
@@ -153,7 +154,7 @@ func CheckName(s string) error { return checkChannelWord("its name", s) }
 
 func checkChannelWord(what, s string) error {
 	if len(s) > MaxChannelNameBytes || model.CheckReleaseName(s) != nil {
-		return model.Invalidf("channel", "%s is %.80q; use 1 to %d letters and digits, and after the first also '.', '_' and '-'",
+		return input.Invalidf("channel", "%s is %.80q; use 1 to %d letters and digits, and after the first also '.', '_' and '-'",
 			what, s, MaxChannelNameBytes)
 	}
 	return nil

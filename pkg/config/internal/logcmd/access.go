@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/contract/feature"
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
@@ -85,7 +86,7 @@ type StoredAccess struct {
 // DecodeAccess reads the stored form of a feature level. It keeps no part of data.
 func DecodeAccess(data []byte, level uint64) (*StoredAccess, error) {
 	if len(data) > maxEncodedAccessBytes {
-		return nil, model.Invalidf("access document", "it has %d bytes; the limit is %d", len(data),
+		return nil, input.Invalidf("access document", "it has %d bytes; the limit is %d", len(data),
 			maxEncodedAccessBytes)
 	}
 	// The allocator rounds the text up by as much as a quarter.
@@ -116,7 +117,7 @@ func DecodeAccess(data []byte, level uint64) (*StoredAccess, error) {
 		}
 	}
 	if in.Malformed || len(in.Rest) > 0 {
-		return nil, model.Invalidf("access document", "its %d bytes don't match the stored layout", len(data))
+		return nil, input.Invalidf("access document", "its %d bytes don't match the stored layout", len(data))
 	}
 	return &StoredAccess{Encoded: in.input, Document: d, Strictness: max(mode, minimum), Bytes: in.charge}, nil
 }
@@ -201,7 +202,7 @@ func (f *SetAccess) Check() error {
 			return err
 		}
 	} else if len(f.Document) == 0 {
-		return model.Invalidf("access document", "the store's document can't be removed; replace it")
+		return input.Invalidf("access document", "the store's document can't be removed; replace it")
 	}
 	return checkCondition(f.IfKind)
 }

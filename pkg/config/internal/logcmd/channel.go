@@ -1,6 +1,7 @@
 package logcmd
 
 import (
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
@@ -32,7 +33,7 @@ func (f *SetChannel) Channel() (*channel.Channel, error) {
 	}
 	if len(f.Record) == 0 {
 		if f.IfRevision == 0 {
-			return nil, model.Invalidf("channel", "a removal needs the channel's revision")
+			return nil, input.Invalidf("channel", "a removal needs the channel's revision")
 		}
 		return nil, nil
 	}
@@ -49,7 +50,7 @@ func (f *SetChannel) Channel() (*channel.Channel, error) {
 // know only the layout's level refuse it too, and all members must agree.
 func (f *SetChannel) checkLayout(level uint64) error {
 	if c, _ := f.Channel(); level < channel.RequiredLevel(c) {
-		return model.Invalidf("channel", "its record needs feature level %d", channel.RequiredLevel(c))
+		return input.Invalidf("channel", "its record needs feature level %d", channel.RequiredLevel(c))
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/conclave-dev/conclave/internal/contract/feature"
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
@@ -31,7 +32,7 @@ func Encode(kind Kind, fields any, sizeHint int) ([]byte, error) {
 
 // TooLargeError returns the ErrTooLarge for a command of that many bytes.
 func TooLargeError(bytes int) error {
-	return fmt.Errorf("%w: the command has %d bytes; the limit is %d", model.ErrTooLarge, bytes, model.MaxCommandBytes)
+	return fmt.Errorf("%w: the command has %d bytes; the limit is %d", input.ErrTooLarge, bytes, model.MaxCommandBytes)
 }
 
 // Decode decodes and checks a command. The value of a put may use valueBuffer's memory. level is the store's

@@ -1,6 +1,9 @@
 package logcmd
 
-import "github.com/conclave-dev/conclave/pkg/config/internal/model"
+import (
+	"github.com/conclave-dev/conclave/internal/contract/input"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
 
 // Rollback is the log format of config.Rollback to a revision. Only append fields.
 type Rollback struct {
@@ -20,10 +23,10 @@ func (f *Rollback) Check() error {
 		return err
 	}
 	if f.To > model.MaxRevision {
-		return model.Invalidf("revision", "%d is above the highest possible revision", f.To)
+		return input.Invalidf("revision", "%d is above the highest possible revision", f.To)
 	}
 	if f.From != 0 && f.From < f.To {
-		return model.Invalidf("revision", "from (%d) must not be lower than to (%d)", f.From, f.To)
+		return input.Invalidf("revision", "from (%d) must not be lower than to (%d)", f.From, f.To)
 	}
 	return model.CheckReason(f.Reason)
 }
@@ -40,7 +43,7 @@ type Revert struct {
 // Check implements Command.
 func (f *Revert) Check() error {
 	if f.Revision == 0 || f.Revision > model.MaxRevision {
-		return model.Invalidf("revision", "%d is outside 1 to %d", f.Revision, uint64(model.MaxRevision))
+		return input.Invalidf("revision", "%d is outside 1 to %d", f.Revision, uint64(model.MaxRevision))
 	}
 	return model.CheckNamespace(f.Namespace)
 }
@@ -69,7 +72,7 @@ type Recover struct {
 // Check implements Command.
 func (f *Recover) Check() error {
 	if f.TimeMicros == 0 || f.TimeMicros > model.MaxRevision/2 {
-		return model.Invalidf("time", "the clock (%d microseconds since 1970) is out of range for a recovery; set the system time", f.TimeMicros)
+		return input.Invalidf("time", "the clock (%d microseconds since 1970) is out of range for a recovery; set the system time", f.TimeMicros)
 	}
 	return nil
 }

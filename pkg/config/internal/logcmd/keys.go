@@ -3,6 +3,7 @@ package logcmd
 import (
 	"math"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
@@ -29,7 +30,7 @@ func (f *Put) Check() error {
 	if err := checkTarget(f.Namespace, f.Key, f.IfKind); err != nil {
 		return err
 	}
-	if err := model.CheckValueSize(f.Value); err != nil {
+	if err := input.CheckValueSize(f.Value); err != nil {
 		return err
 	}
 	return model.CheckMediaTypeBytes(f.MediaType)
@@ -56,7 +57,7 @@ func checkTarget(namespace, key string, condition model.PreconditionKind) error 
 
 func checkCondition(condition model.PreconditionKind) error {
 	if condition >= model.ConditionEnd {
-		return model.Invalidf("precondition", "kind %d is unknown", condition)
+		return input.Invalidf("precondition", "kind %d is unknown", condition)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package logcmd
 import (
 	"cmp"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
@@ -27,7 +28,7 @@ type DeleteRelease struct {
 // Check implements Command.
 func (f *MakeRelease) Check() error {
 	if f.Revision > model.MaxRevision {
-		return model.Invalidf("revision", "%d is above the highest possible revision", f.Revision)
+		return input.Invalidf("revision", "%d is above the highest possible revision", f.Revision)
 	}
 	return cmp.Or(model.CheckRelease(f.Namespace, f.Name, f.Prefix),
 		model.CheckLayers("release", f.Prefix, f.Layers.List()))

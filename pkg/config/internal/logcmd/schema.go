@@ -1,6 +1,9 @@
 package logcmd
 
-import "github.com/conclave-dev/conclave/pkg/config/internal/model"
+import (
+	"github.com/conclave-dev/conclave/internal/contract/input"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
 
 // AttachSchema is the log format of config.AttachSchema. Only append fields.
 type AttachSchema struct {
@@ -50,8 +53,8 @@ func CheckSchemaTarget(namespace, prefix string, condition model.PreconditionKin
 
 // CheckSchemaBytes checks the size of a schema.
 func CheckSchemaBytes(document []byte) error {
-	if len(document) == 0 || len(document) > model.MaxSchemaBytes {
-		return model.Invalidf("schema", "it has %d bytes and must have 1 to %d", len(document), model.MaxSchemaBytes)
+	if len(document) == 0 || len(document) > input.MaxSchemaBytes {
+		return input.Invalidf("schema", "it has %d bytes and must have 1 to %d", len(document), input.MaxSchemaBytes)
 	}
 	return nil
 }

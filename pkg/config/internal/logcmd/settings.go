@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/conclave-dev/conclave/internal/contract/feature"
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
@@ -83,7 +84,7 @@ func (f *PutSettings) Check() error {
 	} {
 		// A negative number wraps around, and so exceeds the upper bound.
 		if bound.value < bound.low || bound.value > bound.high {
-			return model.Invalidf("settings", "%s is %d and must be %d to %d", bound.name, int64(bound.value),
+			return input.Invalidf("settings", "%s is %d and must be %d to %d", bound.name, int64(bound.value),
 				bound.low, bound.high)
 		}
 	}
@@ -99,7 +100,7 @@ func (f *PutNamespaceSettings) Check() error {
 		return err
 	}
 	if f.QuotaBytes != 0 && (f.QuotaBytes < minNamespaceQuota || f.QuotaBytes > maxSettingBytes) {
-		return model.Invalidf("settings", "quotaBytes is %d and must be %d to %d, or 0 for none",
+		return input.Invalidf("settings", "quotaBytes is %d and must be %d to %d, or 0 for none",
 			f.QuotaBytes, int64(minNamespaceQuota), int64(maxSettingBytes))
 	}
 	return checkCondition(f.IfKind)
@@ -116,7 +117,7 @@ type FirstLevel struct {
 // Check implements Command.
 func (f *FirstLevel) Check() error {
 	if f.Level <= feature.FirstLevel {
-		return model.Invalidf("settings", "the first feature level is %d and must be at least 2", f.Level)
+		return input.Invalidf("settings", "the first feature level is %d and must be at least 2", f.Level)
 	}
 	return nil
 }

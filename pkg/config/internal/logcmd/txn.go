@@ -3,6 +3,7 @@ package logcmd
 import (
 	"fmt"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
@@ -80,7 +81,7 @@ func (f *Txn) Check() error {
 			return err
 		}
 		if c.Kind == model.ConditionNone || c.Kind > model.ConditionAtVersion {
-			return model.Invalidf("condition", "kind %d of key %q is unknown", c.Kind, c.Key)
+			return input.Invalidf("condition", "kind %d of key %q is unknown", c.Kind, c.Key)
 		}
 	}
 	for _, branch := range [][]Operation{f.Then, f.Else} {
@@ -101,7 +102,7 @@ func checkOperations(operations []Operation) error {
 			return err
 		}
 		if _, twice := seen[o.Key]; twice {
-			return model.Invalidf("operation", "key %q appears in more than one operation of a branch", o.Key)
+			return input.Invalidf("operation", "key %q appears in more than one operation of a branch", o.Key)
 		}
 		seen[o.Key] = struct{}{}
 		if err := o.check(); err != nil {
@@ -114,17 +115,17 @@ func checkOperations(operations []Operation) error {
 func (f *Operation) check() error {
 	switch f.Kind {
 	case OperationPut:
-		if err := model.CheckValueSize(f.Value); err != nil {
+		if err := input.CheckValueSize(f.Value); err != nil {
 			return err
 		}
 		return model.CheckMediaTypeBytes(f.MediaType)
 	case OperationDelete, OperationGet:
 		if len(f.Value) > 0 || f.MediaType != "" {
-			return model.Invalidf("operation", "key %q: only a put takes a value", f.Key)
+			return input.Invalidf("operation", "key %q: only a put takes a value", f.Key)
 		}
 		return nil
 	default:
-		return model.Invalidf("operation", "kind %d of key %q is unknown", f.Kind, f.Key)
+		return input.Invalidf("operation", "kind %d of key %q is unknown", f.Kind, f.Key)
 	}
 }
 
@@ -147,10 +148,10 @@ func (f *Txn) Layout() byte {
 func (f *Txn) CheckSize(level uint64) error {
 	limit := model.TxnLimit(level)
 	if n := len(f.Then) + len(f.Else); n == 0 || n > limit {
-		return model.Invalidf("transaction", "it has %d operations and must have 1 to %d", n, limit)
+		return input.Invalidf("transaction", "it has %d operations and must have 1 to %d", n, limit)
 	}
 	if len(f.If) > limit {
-		return model.Invalidf("transaction", "it has %d conditions; the limit is %d", len(f.If), limit)
+		return input.Invalidf("transaction", "it has %d conditions; the limit is %d", len(f.If), limit)
 	}
 	return nil
 }

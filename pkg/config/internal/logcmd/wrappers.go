@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"math"
 
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
@@ -84,16 +85,16 @@ func (f *WithMeta) Check() error {
 		}
 	}
 	if len(f.Fingerprint) != want {
-		return model.Invalidf("idempotency key", "its fingerprint has %d bytes and must have %d", len(f.Fingerprint),
+		return input.Invalidf("idempotency key", "its fingerprint has %d bytes and must have %d", len(f.Fingerprint),
 			want)
 	}
 	if len(f.Command) < commandHeaderBytes {
-		return model.Invalidf("command", "it has %d bytes", len(f.Command))
+		return input.Invalidf("command", "it has %d bytes", len(f.Command))
 	}
 	// These kinds can't be nested inside a WithMeta.
 	switch kind := Kind(f.Command[0]); kind {
 	case KindWithMeta, KindWithReason, KindRecover, KindPutSettings, KindPutNamespaceSettings:
-		return model.Invalidf("command", "one of kind %d has no guard", kind)
+		return input.Invalidf("command", "one of kind %d has no guard", kind)
 	default:
 		return nil // An unknown kind stops the state machine when it is applied.
 	}
@@ -157,7 +158,7 @@ func (p Permit) Wrap(command []byte) ([]byte, error) {
 // Check implements Command.
 func (f *WithPermit) Check() error {
 	if len(f.Author) > model.MaxAuthorBytes {
-		return model.Invalidf("author", "it has %d bytes; the limit is %d", len(f.Author), model.MaxAuthorBytes)
+		return input.Invalidf("author", "it has %d bytes; the limit is %d", len(f.Author), model.MaxAuthorBytes)
 	}
 	return nil
 }
@@ -180,7 +181,7 @@ type WithReason struct {
 // Check implements Command.
 func (f *WithReason) Check() error {
 	if f.Reason == "" {
-		return model.Invalidf("reason", "it is empty")
+		return input.Invalidf("reason", "it is empty")
 	}
 	return model.CheckReason(f.Reason)
 }

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"github.com/conclave-dev/conclave/internal/contract/input"
 	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
@@ -33,7 +34,7 @@ func (m *Machine) Reopen(timeMicros uint64) error {
 	// the backup's last revision differs between the restores, so add it to the jump.
 	next := max(m.revision+mvcc.RevisionGap+m.idleMicros(timeMicros), timeMicros)
 	if next > model.MaxRevision {
-		return model.Invalidf("revision", "%d leaves no room for a new cluster's revisions", m.revision)
+		return input.Invalidf("revision", "%d leaves no room for a new cluster's revisions", m.revision)
 	}
 	m.revision = next
 	m.index++

@@ -2,7 +2,8 @@ package model
 
 import (
 	"bytes"
-	"fmt"
+
+	"github.com/conclave-dev/conclave/internal/contract/input"
 )
 
 // Entry is a key at one revision: a value, or a tombstone if the revision deleted the key.
@@ -62,8 +63,6 @@ func SameContent(a, b *Entry) bool {
 }
 
 const (
-	// MaxValueBytes is the size of the largest value: 2 MiB.
-	MaxValueBytes = 2 << 20
 	// MaxMediaTypeBytes is the length of the longest media type, parameters
 	// included.
 	MaxMediaTypeBytes = 255
@@ -76,20 +75,12 @@ const (
 // disagree about a command.
 func CheckMediaTypeBytes(s string) error {
 	if s == "" || len(s) > MaxMediaTypeBytes {
-		return Invalidf("media type", "it has %d bytes and must have 1 to %d", len(s), MaxMediaTypeBytes)
+		return input.Invalidf("media type", "it has %d bytes and must have 1 to %d", len(s), MaxMediaTypeBytes)
 	}
 	for i := range len(s) {
 		if s[i] < ' ' || s[i] > '~' {
-			return Invalidf("media type", "byte %d (0x%02x) is not printable ASCII", i, s[i])
+			return input.Invalidf("media type", "byte %d (0x%02x) is not printable ASCII", i, s[i])
 		}
-	}
-	return nil
-}
-
-// CheckValueSize returns ErrTooLarge for a value over MaxValueBytes.
-func CheckValueSize(value []byte) error {
-	if len(value) > MaxValueBytes {
-		return fmt.Errorf("%w: the value has %d bytes; the limit is %d", ErrTooLarge, len(value), MaxValueBytes)
 	}
 	return nil
 }

@@ -7,11 +7,6 @@ import (
 
 // Errors of config.Store. Compare them with errors.Is.
 var (
-	// ErrInvalid means that the request can never succeed. An InvalidError names the wrong
-	// part. Nothing was applied.
-	ErrInvalid = errors.New("invalid request")
-	// ErrTooLarge means that a value or command exceeds its limit. Nothing was applied.
-	ErrTooLarge = errors.New("too large")
 	// ErrNotFound means that there was nothing to delete. Nothing was applied.
 	ErrNotFound = errors.New("no such key")
 	// ErrConflict means that a precondition failed. A ConflictError has the key's revision.
@@ -67,19 +62,6 @@ var (
 	ErrBadSnapshot = errors.New("bad snapshot")
 )
 
-// InvalidError says which part of a request is wrong and why. It is an
-// ErrInvalid. It quotes names, never values.
-type InvalidError struct {
-	// What is the part, as in "namespace", "key", "cursor" or "transaction".
-	What   string
-	Reason string
-}
-
-func (e *InvalidError) Error() string { return "invalid " + e.What + ": " + e.Reason }
-
-// Is makes errors.Is(err, ErrInvalid) hold.
-func (e *InvalidError) Is(target error) bool { return target == ErrInvalid }
-
 // ConflictError describes a failed precondition. It is an ErrConflict.
 type ConflictError struct {
 	// Current is the key's modification revision, 0 when the key is absent.
@@ -129,8 +111,3 @@ var (
 
 // ErrReleaseInUse means that a channel serves the release. Nothing was applied.
 var ErrReleaseInUse = errors.New("a channel serves the release; move or delete the channel first")
-
-// Invalidf makes an InvalidError with a formatted reason.
-func Invalidf(what, reason string, args ...any) error {
-	return &InvalidError{What: what, Reason: fmt.Sprintf(reason, args...)}
-}

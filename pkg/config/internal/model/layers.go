@@ -3,6 +3,8 @@ package model
 import (
 	"slices"
 	"strings"
+
+	"github.com/conclave-dev/conclave/internal/contract/input"
 )
 
 // Layers are the folders that a render merges, such as app/base/ and app/prod/. A channel or release with layers
@@ -48,21 +50,21 @@ func PrefixesOverlap(a, b string) bool { return strings.HasPrefix(a, b) || strin
 // what is "channel" or "release".
 func CheckLayers(what, prefix string, layers []string) error {
 	if len(layers) > MaxLayers {
-		return Invalidf(what, "it has more than %d layers; name their parent folders instead", MaxLayers)
+		return input.Invalidf(what, "it has more than %d layers; name their parent folders instead", MaxLayers)
 	}
 	for i, layer := range layers {
 		if err := CheckPrefix(layer); err != nil {
-			return Invalidf(what, "layer %d: %v", i+1, err)
+			return input.Invalidf(what, "layer %d: %v", i+1, err)
 		}
 		if !strings.HasSuffix(layer, "/") {
-			return Invalidf(what, "layer %q must be a folder that ends in a slash, such as prod/", layer)
+			return input.Invalidf(what, "layer %q must be a folder that ends in a slash, such as prod/", layer)
 		}
 		if !strings.HasPrefix(layer, prefix) {
-			return Invalidf(what, "layer %q is outside the prefix %q; give each layer's full prefix", layer, prefix)
+			return input.Invalidf(what, "layer %q is outside the prefix %q; give each layer's full prefix", layer, prefix)
 		}
 		for _, earlier := range layers[:i] {
 			if PrefixesOverlap(earlier, layer) {
-				return Invalidf(what, "the layers %q and %q overlap; remove one", earlier, layer)
+				return input.Invalidf(what, "the layers %q and %q overlap; remove one", earlier, layer)
 			}
 		}
 	}

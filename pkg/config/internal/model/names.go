@@ -4,6 +4,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/conclave-dev/conclave/internal/contract/input"
 )
 
 // Limits of names, in bytes.
@@ -16,14 +18,14 @@ const (
 // a-z, 0-9 and '-', with no '-' at either end.
 func CheckNamespace(s string) error {
 	if s == "" || len(s) > MaxNamespaceBytes {
-		return Invalidf("namespace", "it has %d bytes and must have 1 to %d", len(s), MaxNamespaceBytes)
+		return input.Invalidf("namespace", "it has %d bytes and must have 1 to %d", len(s), MaxNamespaceBytes)
 	}
 	for i := range len(s) {
 		c := s[i]
 		alphanumeric := (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9')
 		innerHyphen := c == '-' && i > 0 && i < len(s)-1
 		if !alphanumeric && !innerHyphen {
-			return Invalidf("namespace", "%q at byte %d: use a DNS label (a-z, 0-9 and inner '-')", c, i)
+			return input.Invalidf("namespace", "%q at byte %d: use a DNS label (a-z, 0-9 and inner '-')", c, i)
 		}
 	}
 	return nil
@@ -38,7 +40,7 @@ func CheckNamespace(s string) error {
 // config.Put.Encode.
 func CheckKey(s string) error {
 	if s == "" || len(s) > MaxKeyBytes {
-		return Invalidf("key", "it has %d bytes and must have 1 to %d", len(s), MaxKeyBytes)
+		return input.Invalidf("key", "it has %d bytes and must have 1 to %d", len(s), MaxKeyBytes)
 	}
 	if err := checkText("key", s); err != nil {
 		return err
@@ -50,7 +52,7 @@ func CheckKey(s string) error {
 // prefix is valid.
 func CheckPrefix(s string) error {
 	if len(s) > MaxKeyBytes {
-		return Invalidf("prefix", "it has %d bytes; the limit is %d", len(s), MaxKeyBytes)
+		return input.Invalidf("prefix", "it has %d bytes; the limit is %d", len(s), MaxKeyBytes)
 	}
 	if err := checkText("prefix", s); err != nil {
 		return err
@@ -67,10 +69,10 @@ func checkText(what, s string) error {
 			continue
 		}
 		if r == utf8.RuneError && !strings.HasPrefix(s[i:], string(utf8.RuneError)) {
-			return Invalidf(what, "byte %d (0x%02x) is not UTF-8", i, s[i])
+			return input.Invalidf(what, "byte %d (0x%02x) is not UTF-8", i, s[i])
 		}
 		if unicode.IsControl(r) {
-			return Invalidf(what, "control character %U at byte %d", r, i)
+			return input.Invalidf(what, "control character %U at byte %d", r, i)
 		}
 	}
 	return nil
@@ -85,7 +87,7 @@ func checkSegments(what, s string, end int) error {
 		}
 		switch segment := s[start : start+length]; segment {
 		case "", ".", "..":
-			return Invalidf(what, "segment %q at byte %d: a segment may not be empty, \".\" or \"..\"", segment, start)
+			return input.Invalidf(what, "segment %q at byte %d: a segment may not be empty, \".\" or \"..\"", segment, start)
 		}
 		start += length + 1
 	}
@@ -99,13 +101,13 @@ const MaxReleaseNameBytes = 128
 // digits, '.', '_' or '-', and starts with a letter or digit.
 func CheckReleaseName(s string) error {
 	if s == "" || len(s) > MaxReleaseNameBytes {
-		return Invalidf("release", "its name has %d bytes and must have 1 to %d", len(s), MaxReleaseNameBytes)
+		return input.Invalidf("release", "its name has %d bytes and must have 1 to %d", len(s), MaxReleaseNameBytes)
 	}
 	for i, c := range s {
 		alphanumeric := (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9')
 		laterPunctuation := i > 0 && (c == '.' || c == '_' || c == '-')
 		if !alphanumeric && !laterPunctuation {
-			return Invalidf("release", "%q at byte %d of its name: use letters and digits, and after the first also '.', '_' and '-'", c, i)
+			return input.Invalidf("release", "%q at byte %d of its name: use letters and digits, and after the first also '.', '_' and '-'", c, i)
 		}
 	}
 	return nil
@@ -126,7 +128,7 @@ func CheckRelease(namespace, name, prefix string) error {
 // control characters.
 func CheckReason(s string) error {
 	if len(s) > MaxReasonBytes {
-		return Invalidf("reason", "it has %d bytes; the limit is %d", len(s), MaxReasonBytes)
+		return input.Invalidf("reason", "it has %d bytes; the limit is %d", len(s), MaxReasonBytes)
 	}
 	return checkText("reason", s)
 }
@@ -138,11 +140,11 @@ const MaxIdempotencyKeyBytes = 255
 // to 255 bytes of printable ASCII.
 func CheckIdempotencyKey(s string) error {
 	if s == "" || len(s) > MaxIdempotencyKeyBytes {
-		return Invalidf("idempotency key", "it has %d bytes and must have 1 to %d", len(s), MaxIdempotencyKeyBytes)
+		return input.Invalidf("idempotency key", "it has %d bytes and must have 1 to %d", len(s), MaxIdempotencyKeyBytes)
 	}
 	for i := range len(s) {
 		if s[i] < ' ' || s[i] > '~' {
-			return Invalidf("idempotency key", "byte %d (0x%02x) is not printable ASCII", i, s[i])
+			return input.Invalidf("idempotency key", "byte %d (0x%02x) is not printable ASCII", i, s[i])
 		}
 	}
 	return nil

@@ -1,6 +1,10 @@
 package model
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/conclave-dev/conclave/internal/contract/input"
+)
 
 // Outcome is a command's result code. The state's hash includes it, so a number never changes
 // its meaning.
@@ -132,7 +136,7 @@ func (r Result) Err() error {
 		return ErrFutureRevision
 	case OutcomeTooLarge:
 		return fmt.Errorf("%w: a revision changes at most %d keys and %d bytes, and a rollback scans at most %d changes; use a narrower prefix",
-			ErrTooLarge, MaxRevisionChanges, MaxRevisionBytes, MaxChangeSteps)
+			input.ErrTooLarge, MaxRevisionChanges, MaxRevisionBytes, MaxChangeSteps)
 	default:
 		panic(fmt.Sprintf("config: outcome %d has no error", r.Outcome))
 	}

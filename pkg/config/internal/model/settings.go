@@ -1,6 +1,9 @@
 package model
 
-import "github.com/conclave-dev/conclave/internal/contract/feature"
+import (
+	"github.com/conclave-dev/conclave/internal/contract/feature"
+	"github.com/conclave-dev/conclave/internal/contract/input"
+)
 
 // Settings are the limits of the whole store. They are replicated, and no member's flag
 // overrides them. In PutSettings, a field that is 0 gets its default.
@@ -56,7 +59,7 @@ func (s Settings) ProtectedWrites() uint64 {
 // CheckHistoryVersions returns an InvalidError unless n is a value of Settings.HistoryVersions.
 func CheckHistoryVersions(n int64) error {
 	if n < NoHistoryVersions || n > MaxHistoryVersions {
-		return Invalidf("settings", "historyVersions is %d and must be 0 to %d", n, MaxHistoryVersions)
+		return input.Invalidf("settings", "historyVersions is %d and must be 0 to %d", n, MaxHistoryVersions)
 	}
 	return nil
 }

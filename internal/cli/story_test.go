@@ -18,6 +18,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/test/harness"
 )
@@ -41,11 +42,11 @@ func newSoloCluster(t testing.TB) *soloCluster {
 }
 
 func (l *soloCluster) Cluster(context.Context) (httpapi.ClusterStatus, error) {
-	return httpapi.ClusterStatus{
+	return httpapi.ClusterStatus{Cluster: client.Cluster{
 		ClusterID: "c1", Name: "node-0", Version: "1.2.3", Ready: true,
 		Leader: "node-0", Term: 7, CommitIndex: 9, AppliedIndex: 9,
-		Members: []httpapi.ClusterMember{{MemberID: "000000000000000a", Name: "node-0", Role: "Voter"}},
-	}, nil
+		Members: []client.Member{{MemberID: "000000000000000a", Name: "node-0", Role: "Voter"}},
+	}}, nil
 }
 
 func (l *soloCluster) disks(context.Context, uint64) ([]httpapi.PurgedDisk, error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/ops/opsapi"
 	"github.com/conclave-dev/conclave/internal/node/serving/clientport"
 	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
+	"github.com/conclave-dev/conclave/pkg/client"
 )
 
 // portOptions returns the options of the node's ports.
@@ -93,7 +94,7 @@ type clusterView struct{ *node }
 // Cluster implements httpapi.Cluster. It combines this node's status with the other members' cached reports.
 func (c clusterView) Cluster(context.Context) (httpapi.ClusterStatus, error) {
 	s := operations(c).Status()
-	view := httpapi.ClusterStatus{
+	view := client.Cluster{
 		ClusterID:      s.ClusterID,
 		Name:           s.Name,
 		Version:        s.Version,
@@ -103,14 +104,13 @@ func (c clusterView) Cluster(context.Context) (httpapi.ClusterStatus, error) {
 		Term:           s.Term,
 		CommitIndex:    s.CommitIndex,
 		AppliedIndex:   s.AppliedIndex,
-		Warning:        c.plaintextWarning(),
 	}
 	for _, m := range s.Members {
-		view.Members = append(view.Members, httpapi.ClusterMember{
+		view.Members = append(view.Members, client.Member{
 			MemberID: m.MemberID, Name: m.Name, Role: m.Role,
 			MatchIndex: m.MatchIndex, SinceContactMillis: m.SinceContactMillis,
 		})
 	}
 	c.poller.DescribeMembers(view.Members)
-	return view, nil
+	return httpapi.ClusterStatus{Cluster: view, Warning: c.plaintextWarning()}, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/test/harness"
 )
@@ -17,13 +18,13 @@ type Cluster struct{ *harness.Solo }
 
 // Cluster returns the status of the one-member cluster.
 func (*Cluster) Cluster(context.Context) (httpapi.ClusterStatus, error) {
-	return httpapi.ClusterStatus{
+	return httpapi.ClusterStatus{Cluster: client.Cluster{
 		ClusterID: "c1", Name: "node-0", Version: "1.2.3", Leader: "node-0", Term: 7, CommitIndex: 9, AppliedIndex: 8,
 		NotReadyReason: "catching up",
-		Members: []httpapi.ClusterMember{
+		Members: []client.Member{
 			{MemberID: "000000000000000a", Name: "node-0", Role: "Voter", SinceContactMillis: new(int64)},
 		},
-	}, nil
+	}}, nil
 }
 
 // Start serves the nodes' API over an unreplicated store. It returns the URL, and a function that stops the

@@ -13,7 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/member/peers"
 	"github.com/conclave-dev/conclave/internal/node/member/replicator"
 	"github.com/conclave-dev/conclave/internal/node/member/staleness"
-	"github.com/conclave-dev/conclave/internal/node/serving/httpapi"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
@@ -133,7 +133,7 @@ func (s *Poller) addUsageAndHealth(b *wire.Bootstrap) {
 }
 
 // DescribeMembers fills in members from the cached reports. It contacts no peer.
-func (s *Poller) DescribeMembers(members []httpapi.ClusterMember) {
+func (s *Poller) DescribeMembers(members []client.Member) {
 	ids := map[string]raft.MemberID{}
 	for _, m := range s.Replicator.Members() {
 		ids[m.ID.String()] = m.ID
@@ -156,9 +156,11 @@ func (s *Poller) DescribeMembers(members []httpapi.ClusterMember) {
 		m.DiskLimitBytes = r.limits.VolumeBytes
 		m.Stale = r.staleCause != ""
 		m.StaleCause = r.staleCause
-		m.StalenessMillis = r.stalenessMillis
+		m.StalenessMillis = int64(r.stalenessMillis)
 		m.Forked = r.forked
-		m.ForkBackups = r.forkBackups
+		if len(r.forkBackups) > 0 {
+			m.ForkBackups = &r.forkBackups
+		}
 	}
 }
 

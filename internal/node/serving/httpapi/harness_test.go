@@ -24,6 +24,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/serving/identity"
 	"github.com/conclave-dev/conclave/internal/node/serving/identity/identitytest"
 	"github.com/conclave-dev/conclave/internal/system/httpserver"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -147,11 +148,11 @@ func (f *fakeReplicator) set(change func(*fakeReplicator)) {
 type fakeStatus struct{ err error }
 
 func (f fakeStatus) Cluster(context.Context) (httpapi.ClusterStatus, error) {
-	return httpapi.ClusterStatus{
+	return httpapi.ClusterStatus{Cluster: client.Cluster{
 		ClusterID: "c0ffee", Name: "node-1", Version: "test", Ready: true, Leader: "node-1", Term: 3,
 		CommitIndex: 7, AppliedIndex: 7,
-		Members: []httpapi.ClusterMember{{MemberID: "00000000000000aa", Name: "node-1", Role: "Voter"}},
-	}, f.err
+		Members: []client.Member{{MemberID: "00000000000000aa", Name: "node-1", Role: "Voter"}},
+	}}, f.err
 }
 
 // api is the test fixture: a handler on a real store.

@@ -23,25 +23,13 @@ var (
 	revisionAtParameters = append([]string{"time"}, readParameters...)
 )
 
-// activityBody is one revision in the feed. Changed counts its changed keys, and Changes lists the first ones.
-type activityBody struct {
-	Revision  uint64                `json:"revision"`
-	Namespace string                `json:"namespace,omitempty"`
-	Time      string                `json:"time"`
-	By        string                `json:"by,omitempty"`
-	Reason    string                `json:"reason,omitempty"`
-	Changed   int                   `json:"changed"`
-	Changes   []client.KeyChange    `json:"changes"`
-	Event     *client.ActivityEvent `json:"event,omitempty"`
-}
-
 // activityRead is a read of the activity feed, with its latest result. It implements polledRead.
 type activityRead struct {
 	options config.ActivityOptions
 	// values adds summaries of the changed values. events adds changes of rollouts, schemas and access rules.
 	values, events bool
 	// bodies is the latest page. It points to no stored value, so a slow client keeps none in memory.
-	bodies []activityBody
+	bodies []client.Activity
 	// next is the next page's cursor. floor, unless 0, is the revision at which history was pruned.
 	next, floor uint64
 	meta        config.Standing
@@ -104,9 +92,9 @@ func (a *activityRead) readOnce(
 	a.next = page.Next
 	a.floor = page.Floor
 	a.meta = meta
-	a.bodies = make([]activityBody, len(page.Revisions))
+	a.bodies = make([]client.Activity, len(page.Revisions))
 	for i := range a.bodies {
-		a.bodies[i] = newActivityBody(&page.Revisions[i], summaries[i])
+		a.bodies[i] = describeActivity(&page.Revisions[i], summaries[i])
 	}
 	hasMorePages := a.next != 0
 	// A client that wants events must hear of pruned history now, even in an empty page. The next read would
@@ -203,9 +191,11 @@ func readTime(query url.Values, name string) (time.Time, error) {
 	return t, nil
 }
 
-func formatMillis(millis uint64) string {
-	return time.UnixMilli(int64(millis)).UTC().Format(time.RFC3339Nano)
-}
+// timeOf converts milliseconds since 1970 to a time in UTC.
+func timeOf(millis uint64) time.Time { return time.UnixMilli(int64(millis)).UTC() }
+
+// formatMillis formats milliseconds since 1970 as JSON encodes their time.
+func formatMillis(millis uint64) string { return timeOf(millis).Format(time.RFC3339Nano) }
 
 // changeName says what happens to a key between two entries, either of which may be nil.
 func changeName(before, after *config.Entry) string {
@@ -218,12 +208,12 @@ func changeName(before, after *config.Entry) string {
 	return "modified"
 }
 
-func newActivityBody(r *config.ActiveRevision, summaries []gate.ChangeSummary) activityBody {
-	body := activityBody{
+func describeActivity(r *config.ActiveRevision, summaries []gate.ChangeSummary) client.Activity {
+	body := client.Activity{
 		Revision:  r.Number,
 		Namespace: r.Namespace,
-		Time:      formatMillis(r.TimeMillis),
-		By:        r.Author,
+		Time:      timeOf(r.TimeMillis),
+		Author:    r.Author,
 		Reason:    r.Reason,
 		Changed:   r.Changed,
 		Changes:   []client.KeyChange{},

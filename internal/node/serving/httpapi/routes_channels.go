@@ -12,6 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rollout/withdrawn"
 	"github.com/conclave-dev/conclave/internal/node/serving/gate"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -76,9 +77,11 @@ func (h *Handler) getChannel(w http.ResponseWriter, r *http.Request, to target) 
 		return err
 	}
 	if body.Rollout != nil {
-		if body.Rollout.Progress, err = to.call.Progress(r.Context(), c); err != nil {
+		progress, err := to.call.Progress(r.Context(), c)
+		if err != nil {
 			return err
 		}
+		body.Rollout.Progress = (*client.RolloutProgress)(progress)
 	}
 	if c.AwaitsApproval() {
 		// Only the error matters: it says why this caller couldn't approve.

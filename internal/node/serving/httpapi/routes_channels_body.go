@@ -2,10 +2,12 @@ package httpapi
 
 import (
 	"math"
+	"strings"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/internal/node/rollout/withdrawn"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -28,56 +30,13 @@ type policyBody struct {
 	Layers []string `json:"layers,omitempty"`
 }
 
-// channelBody is a channel in a response. client.Channel documents the fields.
+// channelBody is a channel in a response.
 type channelBody struct {
-	Name     string     `json:"name"`
-	Revision uint64     `json:"revision"`
-	Policy   policyBody `json:"policy"`
-	// Stable and Previous are names of releases.
-	Stable      string `json:"stable,omitempty"`
-	Previous    string `json:"previous,omitempty"`
-	StableSince uint64 `json:"stableSince,omitempty"`
-	// Held, unless empty, is the reason why the channel serves no release.
-	Held    string       `json:"held,omitempty"`
-	Rollout *rolloutBody `json:"rollout,omitempty"`
+	client.Channel
+	// Policy hides the field of client.Channel, which would omit the empty lists.
+	Policy policyBody `json:"policy"`
 	// Withdrawn is set only if the request has withdrawn=1.
 	Withdrawn *withdrawn.Report `json:"withdrawn,omitempty"`
-	// LayerWarnings is set only in a response about one channel.
-	LayerWarnings []string `json:"layerWarnings,omitempty"`
-}
-
-// rolloutBody is a channel's running or last rollout. client.Rollout documents the fields.
-type rolloutBody struct {
-	ID      uint64 `json:"id"`
-	State   string `json:"state"`
-	Release string `json:"release"`
-	// ReleaseRevision is omitted once the release is deleted.
-	ReleaseRevision uint64   `json:"releaseRevision,omitempty"`
-	Started         string   `json:"started"`
-	Ended           string   `json:"ended,omitempty"`
-	By              string   `json:"by,omitempty"`
-	Step            uint64   `json:"step"`
-	Steps           []string `json:"steps"`
-	First           string   `json:"first,omitempty"`
-	Expected        uint64   `json:"expected"`
-	Reason          string   `json:"reason,omitempty"`
-	EndedBy         string   `json:"endedBy,omitempty"`
-	Halted          string   `json:"halted,omitempty"`
-	Message         string   `json:"message,omitempty"`
-	Now             bool     `json:"now,omitempty"`
-	AwaitsApproval  bool     `json:"awaitsApproval,omitempty"`
-	ChangesLayers   bool     `json:"changesLayers,omitempty"`
-	ApprovedBy      string   `json:"approvedBy,omitempty"`
-	Approved        string   `json:"approved,omitempty"`
-	// These describe withdrawals and retries. They come from config.Attempt.
-	Cause            config.WithdrawalCause `json:"cause,omitempty"`
-	Retry            config.RetryKind       `json:"retry,omitempty"`
-	ScheduledRetries uint64                 `json:"scheduledRetries,omitempty"`
-	Accepted         bool                   `json:"accepted,omitempty"`
-	Shared           bool                   `json:"shared,omitempty"`
-	// Only getChannel sets these.
-	CannotApprove string            `json:"cannotApprove,omitempty"`
-	Progress      *rollout.Progress `json:"progress,omitempty"`
 }
 
 // policy converts the body to a validated policy, with defaults for the omitted fields.
@@ -118,16 +77,16 @@ func millisOr(millis *uint64, fallback time.Duration) time.Duration {
 
 // describeChannel converts a channel to its response body.
 func describeChannel(view *config.View, namespace string, c *config.Channel) channelBody {
-	return channelBody{
+	channel := client.Channel{
 		Name:        c.Name,
 		Revision:    c.Revision,
 		Stable:      c.Stable.Name,
 		StableSince: c.StableSince,
 		Previous:    c.Previous.Name,
 		Held:        c.Held,
-		Policy:      describePolicy(&c.Policy),
 		Rollout:     describeRollout(view, namespace, c),
 	}
+	return channelBody{Channel: channel, Policy: describePolicy(&c.Policy)}
 }
 
 // describePolicy converts a policy to its response body. It copies lists onto empty slices, so that they
@@ -149,40 +108,40 @@ func describePolicy(p *config.ChannelPolicy) policyBody {
 }
 
 // describeRollout converts a channel's running or last rollout to its response body. It returns nil if there is none.
-func describeRollout(view *config.View, namespace string, c *config.Channel) *rolloutBody {
+func describeRollout(view *config.View, namespace string, c *config.Channel) *client.Rollout {
 	r := &c.Rollout
 	if r.State == config.RolloutNone {
 		return nil
 	}
-	body := &rolloutBody{
+	body := &client.Rollout{
 		ID:               r.Start,
-		State:            r.State.String(),
+		State:            client.RolloutState(r.State.String()),
 		Release:          r.Release.Name,
-		Started:          formatMillis(r.StartMillis),
+		Started:          timeOf(r.StartMillis),
 		By:               r.Starter,
-		Step:             r.Step,
+		Step:             int(r.Step),
 		First:            r.First,
-		Expected:         r.Expected,
+		Expected:         int(r.Expected),
 		Reason:           r.Reason,
 		Message:          r.Message,
 		Now:              r.Now,
 		AwaitsApproval:   c.AwaitsApproval(),
 		ChangesLayers:    rollout.ChangesLayers(view, namespace, c),
 		ApprovedBy:       r.ApprovedBy,
-		Steps:            stepNames(c.Steps()),
+		Steps:            client.StepList(strings.Join(stepNames(c.Steps()), ",")),
 		EndedBy:          c.Fleet.EndedBy,
 		Halted:           c.Fleet.Halted,
-		Cause:            c.Attempt.Cause,
-		Retry:            c.Attempt.Retry,
-		ScheduledRetries: c.Attempt.ScheduledRetries,
+		Cause:            client.WithdrawalCause(c.Attempt.Cause),
+		Retry:            client.RetryKind(c.Attempt.Retry),
+		ScheduledRetries: int(c.Attempt.ScheduledRetries),
 		Accepted:         c.Attempt.Accepted,
 		Shared:           c.Attempt.Shared,
 	}
 	if r.ApprovedBy != "" {
-		body.Approved = formatMillis(r.ApprovedMillis)
+		body.Approved = timeOf(r.ApprovedMillis)
 	}
 	if r.State != config.RolloutRunning {
-		body.Ended = formatMillis(r.EndMillis)
+		body.Ended = timeOf(r.EndMillis)
 	}
 	// A deleted release's name can be reused, so compare the whole reference.
 	if release, err := view.Release(namespace, r.Release.Name); err == nil && release.Ref() == r.Release {

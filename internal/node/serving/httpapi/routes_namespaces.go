@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -14,7 +15,7 @@ var namespacesParameters = append([]string{"limit", "cursor"}, readParameters...
 
 // namespacesBody is a page of namespaces. Next is the first name of the next page.
 type namespacesBody struct {
-	// Namespaces holds a namespaceUsageBody for each namespace, or only a namespaceName if the caller may not
+	// Namespaces holds a client.NamespaceUsage for each namespace, or only a namespaceName if the caller may not
 	// read all its keys.
 	Namespaces []any  `json:"namespaces"`
 	Next       string `json:"next,omitempty"`
@@ -67,8 +68,8 @@ func (h *Handler) listNamespaces(w http.ResponseWriter, r *http.Request, to targ
 	return writeJSON(w, meta, page)
 }
 
-func usageOf(n config.Namespace) namespaceUsageBody {
-	return namespaceUsageBody{
+func usageOf(n config.Namespace) client.NamespaceUsage {
+	return client.NamespaceUsage{
 		Namespace:  n.Name,
 		Keys:       n.Keys,
 		Bytes:      n.Bytes,

@@ -30,46 +30,6 @@ var readerStates = []readertable.State{
 	readertable.Applying, readertable.Accepted, readertable.Rejected, readertable.Leaving, readertable.Silent,
 }
 
-// readersBody is a page of readers. Incomplete, unless empty, says why readers may be missing.
-type readersBody struct {
-	Complete   bool                      `json:"complete"`
-	Incomplete string                    `json:"incomplete,omitempty"`
-	Counts     map[readertable.State]int `json:"counts"`
-	Matching   int                       `json:"matching"`
-	Readers    []readerBody              `json:"readers"`
-	Next       string                    `json:"next,omitempty"`
-	Documents  []client.DocumentReaders  `json:"documents,omitempty"`
-}
-
-// readerBody is one reader in a listing. client.Reader documents the fields.
-type readerBody struct {
-	Name          string            `json:"name"`
-	Identity      string            `json:"identity,omitempty"`
-	State         readertable.State `json:"state"`
-	Reason        string            `json:"reason,omitempty"`
-	Revision      uint64            `json:"revision,omitempty"`
-	AgeMillis     int64             `json:"ageMillis"`
-	Channel       string            `json:"channel,omitempty"`
-	Candidate     bool              `json:"candidate,omitempty"`
-	FailsOnStable bool              `json:"failsOnStable,omitempty"`
-	Kind          string            `json:"kind,omitempty"`
-	ExitStatus    uint8             `json:"exitStatus,omitempty"`
-	Unverified    bool              `json:"unverified,omitempty"`
-	Trial         bool              `json:"trial,omitempty"`
-	NoTrial       bool              `json:"noTrial,omitempty"`
-	Waiting       string            `json:"waiting,omitempty"`
-	Pods          []string          `json:"pods,omitempty"`
-	Group         string            `json:"group,omitempty"`
-	NoReplicas    bool              `json:"noReplicas,omitempty"`
-	Import        string            `json:"import,omitempty"`
-	// Layers and Keys are omitted unless the caller may read all layers.
-	Layers []string `json:"layers,omitempty"`
-	Keys   []string `json:"keys,omitempty"`
-	Format string   `json:"format,omitempty"`
-	// Warning is omitted like Layers.
-	Warning string `json:"warning,omitempty"`
-}
-
 // listReaders serves GET and HEAD of /v1/readers/{namespace}.
 func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target) error {
 	query, err := readReadersQuery(to.namespace, to.query)
@@ -111,16 +71,16 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 }
 
 // describeReaders converts a page of the leader's table to its response body.
-func describeReaders(call *gate.Call, page *readertable.Page) readersBody {
-	body := readersBody{
+func describeReaders(call *gate.Call, page *readertable.Page) client.ReaderPage {
+	body := client.ReaderPage{
 		Complete:   page.Incomplete == "",
 		Incomplete: page.Incomplete,
 		Matching:   page.Matching,
-		Counts:     map[readertable.State]int{},
-		Readers:    make([]readerBody, len(page.Rows)),
+		Counts:     map[client.ReaderState]int{},
+		Readers:    make([]client.Reader, len(page.Rows)),
 	}
 	for _, state := range readerStates {
-		body.Counts[state] = page.Counts[state]
+		body.Counts[client.ReaderState(state)] = page.Counts[state]
 	}
 	for i := range page.Rows {
 		body.Readers[i] = describeReader(call, &page.Rows[i])
@@ -146,27 +106,27 @@ func describeReaders(call *gate.Call, page *readertable.Page) readersBody {
 
 // describeReader converts a row of the leader's table of readers, and omits the names that the caller may not
 // read.
-func describeReader(call *gate.Call, row *readertable.Listed) readerBody {
+func describeReader(call *gate.Call, row *readertable.Listed) client.Reader {
 	request, f := row.Request, &row.Facts
-	body := readerBody{
+	body := client.Reader{
 		Name:          row.Name,
 		Identity:      row.Identity,
-		State:         row.State,
-		Reason:        row.Reason,
-		ExitStatus:    f.ExitStatus,
+		State:         client.ReaderState(row.State),
+		Reason:        client.RejectReason(row.Reason),
+		ExitStatus:    int(f.ExitStatus),
 		Revision:      row.Revision,
 		Channel:       request.Channel,
 		Candidate:     row.Rollout != 0,
-		Format:        request.Format,
+		Format:        client.Format(request.Format),
 		FailsOnStable: row.FailsOnStable,
-		Kind:          f.Kind,
+		Kind:          client.ReaderKind(f.Kind),
 		Unverified:    f.Unverified,
 		Trial:         f.Trial,
 		NoTrial:       f.NoTrial,
-		Waiting:       f.Waiting,
+		Waiting:       client.ReaderWait(f.Waiting),
 		Group:         f.Group,
 		NoReplicas:    f.NoReplicas,
-		Import:        row.ImportState(),
+		Import:        client.ImportState(row.ImportState()),
 	}
 	if f.Pods != "" {
 		body.Pods = strings.Split(f.Pods, ",")

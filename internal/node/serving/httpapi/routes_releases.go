@@ -3,11 +3,12 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
-	"time"
+	"strings"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/internal/node/serving/gate"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -18,31 +19,17 @@ const maxReleaseBodyBytes = 4 << 10
 // counts as absent; see gate/layers.go.
 var releaseParameters = append([]string{"prefix"}, readParameters...)
 
-// releaseBody describes a release: a named, immutable copy of the keys under Prefix as they were at Revision.
-// CreateRevision is the revision that created the release.
-type releaseBody struct {
-	Name           string   `json:"name"`
-	Prefix         string   `json:"prefix"`
-	Revision       uint64   `json:"revision"`
-	CreateRevision uint64   `json:"createRevision"`
-	Time           string   `json:"time"`
-	By             string   `json:"by,omitempty"`
-	Keys           int      `json:"keys"`
-	Bytes          int64    `json:"bytes"`
-	Layers         []string `json:"layers,omitempty"`
-}
-
-func describeRelease(r *config.Release) releaseBody {
-	return releaseBody{
+func describeRelease(r *config.Release) client.Release {
+	return client.Release{
 		Name:           r.Name,
 		Prefix:         r.Prefix,
 		Revision:       r.Revision,
 		CreateRevision: r.CreateRevision,
-		By:             r.Author,
+		Author:         r.Author,
 		Keys:           r.Keys(),
 		Bytes:          r.Bytes(),
-		Layers:         r.Layers.List(),
-		Time:           time.UnixMilli(int64(r.TimeMillis)).UTC().Format(time.RFC3339Nano),
+		Layers:         client.LayerList(strings.Join(r.Layers.List(), "\n")),
+		Time:           timeOf(r.TimeMillis),
 	}
 }
 

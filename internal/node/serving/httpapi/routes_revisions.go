@@ -3,22 +3,12 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 var revisionsParameters = append([]string{"prefix", "before", "limit"}, readParameters...)
-
-type revisionBody struct {
-	Revision uint64              `json:"revision"`
-	Time     string              `json:"time"`
-	By       string              `json:"by,omitempty"`
-	Reason   string              `json:"reason,omitempty"`
-	Changes  []client.ChangedKey `json:"changes"`
-	Changed  int                 `json:"changed"`
-}
 
 // listRevisions serves /v1/revisions/{namespace}: a page of the revisions that changed keys under a prefix.
 func (h *Handler) listRevisions(w http.ResponseWriter, r *http.Request, to target) error {
@@ -49,7 +39,7 @@ func (h *Handler) listRevisions(w http.ResponseWriter, r *http.Request, to targe
 		if i > 0 {
 			out.text(",")
 		}
-		out.value(newRevisionBody(&page.Revisions[i]))
+		out.value(describeRevision(&page.Revisions[i]))
 	}
 	out.text("]")
 	if page.Next != 0 {
@@ -60,13 +50,13 @@ func (h *Handler) listRevisions(w http.ResponseWriter, r *http.Request, to targe
 	return nil
 }
 
-func newRevisionBody(r *config.RevisionSummary) revisionBody {
-	body := revisionBody{
+func describeRevision(r *config.RevisionSummary) client.RevisionSummary {
+	body := client.RevisionSummary{
 		Revision: r.Number,
-		By:       r.Author,
+		Author:   r.Author,
 		Reason:   r.Reason,
 		Changed:  r.Changed,
-		Time:     time.UnixMilli(int64(r.TimeMillis)).UTC().Format(time.RFC3339Nano),
+		Time:     timeOf(r.TimeMillis),
 	}
 	for _, change := range r.Changes {
 		body.Changes = append(body.Changes, client.ChangedKey(change))

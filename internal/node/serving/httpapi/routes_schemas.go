@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/internal/node/serving/gate"
@@ -18,15 +17,8 @@ const schemaMediaType = "application/schema+json"
 
 // schemasBody lists the schemas of a namespace, without their documents.
 type schemasBody struct {
-	Namespace string       `json:"namespace"`
-	Schemas   []schemaBody `json:"schemas"`
-}
-
-type schemaBody struct {
-	Prefix   string `json:"prefix"`
-	Revision uint64 `json:"revision"`
-	Time     string `json:"time"`
-	Bytes    int    `json:"bytes"`
+	Namespace string          `json:"namespace"`
+	Schemas   []client.Schema `json:"schemas"`
 }
 
 // viewFor returns a view of the store with the consistency that the query asks for.
@@ -44,13 +36,13 @@ func (h *Handler) listSchemas(w http.ResponseWriter, r *http.Request, to target)
 	if err != nil {
 		return fmt.Errorf("list the schemas of %s: %w", to.namespace, err)
 	}
-	body := schemasBody{Namespace: to.namespace, Schemas: []schemaBody{}}
+	body := schemasBody{Namespace: to.namespace, Schemas: []client.Schema{}}
 	for _, s := range view.Schemas(to.namespace) {
-		body.Schemas = append(body.Schemas, schemaBody{
+		body.Schemas = append(body.Schemas, client.Schema{
 			Prefix:   s.Prefix,
 			Revision: s.Revision,
 			Bytes:    len(s.Document),
-			Time:     time.UnixMilli(int64(s.TimeMillis)).UTC().Format(time.RFC3339Nano),
+			Time:     timeOf(s.TimeMillis),
 		})
 	}
 	return writeJSON(w, meta, body)

@@ -11,30 +11,18 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// usageBody reports the store's usage and quotas.
+// usageBody is the store's usage, with the parts that a request must ask for.
 type usageBody struct {
-	Keys  int   `json:"keys"`
-	Bytes int64 `json:"bytes"`
-	// QuotaBytes is the limit on Bytes.
-	QuotaBytes        int64                  `json:"quotaBytes"`
-	HistoryBytes      int64                  `json:"historyBytes"`
-	HistoryQuotaBytes int64                  `json:"historyQuotaBytes"`
-	OldestRevision    uint64                 `json:"oldestRevision"`
-	IdempotencyKeys   int                    `json:"idempotencyKeys"`
-	History           *[]client.HistoryShare `json:"history,omitempty"`
-	Parts             *client.UsageParts     `json:"parts,omitempty"`
+	client.Usage
+	History *[]client.HistoryShare `json:"history,omitempty"`
+	Parts   *client.UsageParts     `json:"parts,omitempty"`
 }
 
-// namespaceUsageBody reports a namespace's usage and quota.
+// namespaceUsageBody is a namespace's usage, with the parts that a request must ask for.
 type namespaceUsageBody struct {
-	Namespace string `json:"namespace"`
-	Keys      int    `json:"keys"`
-	Bytes     int64  `json:"bytes"`
-	// QuotaBytes is omitted if only the store's quota applies.
-	QuotaBytes int64                `json:"quotaBytes,omitempty"`
-	Schemas    int                  `json:"schemas"`
-	History    *client.HistoryShare `json:"history,omitempty"`
-	Parts      *client.UsageParts   `json:"parts,omitempty"`
+	client.NamespaceUsage
+	History *client.HistoryShare `json:"history,omitempty"`
+	Parts   *client.UsageParts   `json:"parts,omitempty"`
 }
 
 // usageFlags says which optional fields a request asks for.
@@ -59,7 +47,7 @@ func (h *Handler) getUsage(w http.ResponseWriter, r *http.Request, to target) er
 	if err != nil {
 		return fmt.Errorf("get usage: %w", err)
 	}
-	body := usageBody{
+	body := usageBody{Usage: client.Usage{
 		Keys:              view.Keys,
 		Bytes:             view.LiveBytes,
 		QuotaBytes:        view.Settings.QuotaBytes,
@@ -67,7 +55,7 @@ func (h *Handler) getUsage(w http.ResponseWriter, r *http.Request, to target) er
 		HistoryQuotaBytes: view.Settings.HistoryBytes,
 		OldestRevision:    view.Oldest(),
 		IdempotencyKeys:   view.KeptResults,
-	}
+	}}
 	if flags.history {
 		shares := largestShares(view, to)
 		body.History = &shares
@@ -89,7 +77,7 @@ func (h *Handler) getNamespaceUsage(w http.ResponseWriter, r *http.Request, to t
 		return fmt.Errorf("get the usage of %s: %w", to.namespace, err)
 	}
 	namespace := view.Namespace(to.namespace)
-	body := usageOf(namespace)
+	body := namespaceUsageBody{NamespaceUsage: usageOf(namespace)}
 	if flags.history {
 		share := shareOf(view, to.namespace)
 		body.History = &share

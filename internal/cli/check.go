@@ -64,7 +64,6 @@ Exit status: 0 all keys are valid, 2 the input has an error or no keys,
 	cmd.Flags().StringVar(&opts.prefix, "prefix", "", "prepend this to the name of each file of a directory")
 	cmd.Flags().BoolVar(&opts.prune, "prune", false, "predict the deletions of import --prune; a ConfigSet always prunes")
 	cmd.Flags().BoolVar(&opts.syntaxOnly, "syntax-only", false, "contact no node: skip the store's schemas, the imported files and the merges, but apply spec.schemas")
-	command.ObsoleteFlag(cmd, "strict")
 	cmd.MarkFlagsMutuallyExclusive("prune", "syntax-only")
 	command.SkipSyntaxFlag(cmd, &opts.skip)
 	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)

@@ -61,7 +61,7 @@ func TestCheckAppliesDeclaredSchemasToImportedFiles(t *testing.T) {
 		return shopResource("ConfigSet", fmt.Sprintf(
 			`prefix: new/, imports: [%s], schemas: {base/: '{"properties": {"retries": {"maximum": %d}}}'}`, kafkaImport, maximum))
 	}
-	for _, flag := range []string{"--strict", "--syntax-only"} {
+	for _, flag := range []string{"", "--syntax-only"} {
 		if got := g.want("check shop - "+flag, set(3), 0, "valid; keys: 1"); got.err != "" {
 			t.Errorf("check %s of a ConfigSet that only imports prints %q, want no warning", flag, got.err)
 		}

@@ -44,7 +44,6 @@ edits. edit warns if the editor changed the encoding or the line ends.`,
 		RunE:              command.RunE(env, runEdit, &opts, &opts.namespace, &opts.key),
 	}
 	cmd.Flags().StringVar(&opts.mediaType, "type", "", "media type (default: the current type, or from the key's extension)")
-	command.ObsoleteFlag(cmd, "strict")
 	return command.WithHints(cmd, command.Hints{
 		command.OnConflict: "The key changed while you edited it. Run edit again, and copy your changes from the saved file.",
 	})

@@ -119,7 +119,7 @@ func TestLogAndPreviewShowALostType(t *testing.T) {
 		g := newAPIFixture(t)
 		g.want("put pay app/"+key+" - --type application/json", `{"a":1}`, exitOK, "")
 		g.want("channel set pay live --prefix app/", "", exitOK, "")
-		g.want("rollout start pay live --yes", "", exitOK, "")
+		g.want("rollout start pay live", "", exitOK, "")
 		g.want("put pay app/"+key+" - --type text/plain --dry-run", value, exitOK, "loses the media type")
 		g.want("put pay app/"+key+" - --type text/plain", value, exitOK, "loses the media type")
 		g.want("log pay", "", exitOK, "media type: application/json -> text/plain")

@@ -62,11 +62,11 @@ func TestPutFromStandardInputCanBeRepeated(t *testing.T) {
 	}
 }
 
-func TestStrictIsStillAccepted(t *testing.T) {
+func TestStrictIsAnUnknownFlag(t *testing.T) {
 	g := newAPIFixture(t)
 	g.saveConfig(fileTree{"a.json": "[1]"})
 	for _, line := range []string{"put pay k --value 1", "import pay config", "check pay config"} {
-		g.want(line+" --strict", "", exitOK, "")
+		g.want(line+" --strict", "", exitUsage, "unknown flag")
 	}
 }
 

@@ -15,12 +15,6 @@ func ForceFlag(env *Env, cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&env.Force, "force", false, "make the change although it may harm readers; history records that")
 }
 
-// ObsoleteFlag adds a hidden flag without effect, so that the scripts of 0.12.0 keep running.
-func ObsoleteFlag(cmd *cobra.Command, name string) {
-	cmd.Flags().Bool(name, false, "has no effect")
-	_ = cmd.Flags().MarkHidden(name) // The flag exists.
-}
-
 // harmLines lists the harms of a refusal.
 func harmLines(harms []client.Harm) string {
 	var text strings.Builder

@@ -54,7 +54,6 @@ unless a merged file would start to break its schema.
 	cmd.Flags().BoolVar(&opts.Now, "now", false, "skip the steps: every reader gets the release at once")
 	cmd.Flags().StringVar(&opts.Reason, "reason", "", "one line that describes the change, for its approver")
 	cmd.Flags().BoolVar(&opts.noWait, "no-wait", false, "return once the rollout has started")
-	command.ObsoleteFlag(cmd, "yes")
 	cmd.Flags().BoolVar(&opts.dryRun, "dry-run", false, "print all merged fields that would change, and start nothing")
 	command.RevealFlag(env, cmd)
 	cmd.MarkFlagsMutuallyExclusive("check", "no-wait")

@@ -1,7 +1,6 @@
 package configexport
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -66,10 +65,6 @@ func (o *observed) objectLabels(current labels.Set) labels.Set {
 	merged := labels.Merge(current, inherited)
 	if o.original == nil { // The export may have adopted the object, so keep the values that its creator chose.
 		merged = labels.Merge(inherited, current)
-	}
-	if o.export.Spec.CopyOf != "" {
-		// Version 0.6.0 let a copy inherit these labels.
-		maps.DeleteFunc(merged, func(key, _ string) bool { return isInDomains(key, writerDomains) })
 	}
 	merged[v1.LabelExport] = o.export.Name
 	return merged

@@ -154,7 +154,6 @@ func TestCopiesAttractNoOtherWriter(t *testing.T) {
 		"config.openshift.io/inject-trusted-cabundle", "trust.cert-manager.io/bundle", "generate.kyverno.io/policy-name",
 	} {
 		f := newCopyFixture(t)
-		f.objects["ConfigMap/web"].GetLabels()[label] = "true" // As version 0.6.0 left it.
 		f.commit("better")
 		original := f.objects["ConfigMap/original"]
 		original.GetLabels()[label] = "true"

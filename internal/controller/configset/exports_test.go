@@ -97,7 +97,7 @@ func TestDeliveryConditionNeedsRecords(t *testing.T) {
 			d.isFirstInstall = true
 		}},
 		{"older CRDs", "Delivering", "CRDs are outdated", func(e *export, _ *delivery) { e.Status.Delivery = nil }},
-		{"an upgrade from 0.8.0", "Delivered", "", func(e *export, d *delivery) {
+		{"older CRDs after a delivery", "Delivering", "CRDs are outdated", func(e *export, d *delivery) {
 			e.Status.Delivery = nil
 			d.wasDelivered = true
 		}},

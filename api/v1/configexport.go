@@ -390,4 +390,24 @@ type ConfigExportStatus struct {
 	// rollout describes the running or last candidate. It is set while spec.rollout is in effect.
 	// +optional
 	Rollout *ExportRolloutStatus `json:"rollout,omitempty"`
+
+	// advice has the sentences that a ConfigSet's verdict quotes.
+	// +optional
+	Advice ExportAdvice `json:"advice,omitzero"`
+}
+
+// ExportAdvice says what keeps a change from an export's pods, and what a person can do. Each field is text for
+// people, and is empty unless it applies.
+type ExportAdvice struct {
+	// rejection says why the export rejected status.rollout.release, and how to see the failed pod's log.
+	// +optional
+	Rejection string `json:"rejection,omitempty"`
+
+	// manualUpdate names the first workload that tests no change, because Kubernetes doesn't replace its pods.
+	// +optional
+	ManualUpdate string `json:"manualUpdate,omitempty"`
+
+	// stuckPod names the first old pod that blocks the update of a StatefulSet.
+	// +optional
+	StuckPod string `json:"stuckPod,omitempty"`
 }

@@ -38,6 +38,7 @@ func buildReport(g *group, o *observed, d *decision) statusReport {
 	r := statusReport{status: attempted.status, wait: o.deliveryWait(attempted)}
 	r.status.Rollout = o.rolloutStatus(rollout, attempted.ready)
 	r.status.Delivery = o.judgeDelivery(&r.status, d)
+	r.status.Advice = o.advice(rollout)
 	condition := g.readyWithRollout(rollout, attempted.ready)
 	if condition.Reason == v1.ReasonSynced && o.isInSeedRestart(&r.status) {
 		condition = configsync.Reasonf(v1.ReasonSyncing,
@@ -124,6 +125,16 @@ func (o *observed) deliveryWait(attempted *delivery) time.Duration {
 
 func (o *observed) wasJustRestarted(status *v1.ConfigExportStatus) bool {
 	return status.RestartedTime != nil && o.now.Sub(status.RestartedTime.Time) < startupGrace
+}
+
+// advice returns the next status.advice.
+func (o *observed) advice(rollout *rolloutDecision) v1.ExportAdvice {
+	advice := rollout.plan.Advice
+	advice.Rejection = configsync.Truncate(advice.Rejection) // It has notes on each of the group's workloads.
+	if notes := o.stuckPodNotes(); len(notes) > 0 {
+		advice.StuckPod = notes[0]
+	}
+	return advice
 }
 
 // stuckPodNotes names each pod that blocks the update of a StatefulSet.

@@ -170,6 +170,8 @@ var disturbances = map[string]func(*fixture){
 		s.deployment().Spec.Paused = true
 		s.start("better")
 		s.untilReady("RolloutUnavailable: ConfigMap web is current. Deployment web gives no verdict, because it is paused.")
+		advice := s.export().Status.Advice.ManualUpdate
+		s.require(strings.Contains(advice, "resume it"), "want the remedy in status.advice, got "+advice)
 		s.deployment().Spec.Paused = false
 	},
 	"removing spec.rollout ends the trial": func(s *fixture) {

@@ -426,5 +426,7 @@ func TestNewTemplateNamesRunningPodOfStatefulSet(t *testing.T) {
 		f.expectCount("PodDeleted", 0)
 		conditions := fmt.Sprint(f.export().Status.Conditions)
 		f.require(strings.Contains(conditions, " delete pod web-0`"), "want the command that deletes the pod in "+conditions)
+		advice := f.export().Status.Advice.StuckPod
+		f.require(strings.Contains(advice, " delete pod web-0`"), "want that command in status.advice too, got "+advice)
 	}
 }

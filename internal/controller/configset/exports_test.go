@@ -9,7 +9,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/contract/trialrule"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
@@ -184,8 +183,7 @@ func TestFailedPodBeginsWithCause(t *testing.T) {
 	var export v1.ConfigExport
 	export.Name = "web"
 	export.Status.Rollout = &v1.ExportRolloutStatus{Release: "v2", Failure: "pod web-1 failed"}
-	const message = "ConfigMap web is current. The export rejected release v2: pod web-1 failed. See its log."
-	export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Message: message}}
+	export.Status.Advice.Rejection = "pod web-1 failed. See its log."
 	channel := &v1.ConfigChannel{Status: v1.ConfigChannelStatus{Rollout: &v1.ChannelRollout{Release: "v2"}}}
 	got := delivery{channel: channel, exports: []v1.ConfigExport{export}}.failedPodMessage()
 	if want := "ConfigExport web: pod web-1 failed. See its log."; got != want {
@@ -193,14 +191,14 @@ func TestFailedPodBeginsWithCause(t *testing.T) {
 	}
 }
 
-// readyNotes returns what package trial adds to the Ready message of an export that restarts the workloads.
-func readyNotes(workloads ...metav1.Object) string {
+// adviceFor returns the advice that package trial gives to an export that restarts the workloads.
+func adviceFor(workloads ...metav1.Object) v1.ExportAdvice {
 	exports := []*v1.ConfigExport{{ObjectMeta: metav1.ObjectMeta{Name: "web"}}}
 	in := trial.Input{Exports: []trial.Export{{Name: "web"}}}
 	for _, object := range workloads {
 		in.Workloads = append(in.Workloads, trial.Observe(exports, object, trial.Objects{}))
 	}
-	return strings.Join(trial.Decide(&in).Notes, " ")
+	return trial.Decide(&in).Advice
 }
 
 func TestDeliveringBeginsWithManualUpdate(t *testing.T) {
@@ -226,9 +224,8 @@ func TestDeliveringBeginsWithManualUpdate(t *testing.T) {
 		{store.RolloutRunning, idle, channelMessage, ""},
 		{store.RolloutCompleted, paused, channelMessage, ""},
 	} {
-		message := "ConfigMap web is current. " + readyNotes(idle, c.workload)
 		var export v1.ConfigExport
-		export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Message: message}}
+		export.Status.Advice = adviceFor(idle, c.workload)
 		channel := &v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Name: "live"}}
 		channel.Status.Rollout = &v1.ChannelRollout{State: string(c.state)}
 		d := delivery{channel: channel, channelSawKeys: true, exports: []v1.ConfigExport{{}, export}}
@@ -237,51 +234,50 @@ func TestDeliveringBeginsWithManualUpdate(t *testing.T) {
 		got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d)
 		isInOrder := strings.HasPrefix(got.Message, c.start) && strings.HasSuffix(got.Message, channelMessage)
 		if got.Reason != v1.ReasonDelivering || !isInOrder || !strings.Contains(got.Message, c.remedy) {
-			t.Errorf("%s, %s: got %+v", c.state, message, got)
+			t.Errorf("%s, %+v: got %+v", c.state, export.Status.Advice, got)
 		}
 	}
 }
 
-func TestDeliveryConditionNamesStuckPodOnce(t *testing.T) {
-	for _, newPodIsUnready := range []bool{false, true} {
-		pod := trialrule.StuckPod{Workload: "StatefulSet db.v2", Namespace: "shop", Name: "db.v2-0"}
-		pod.NewPodIsUnready = newPodIsUnready
-		for _, c := range []struct {
-			state    v1.DeliveryState
-			inStable bool
-			want     string
-		}{
-			{v1.DeliveryUpdating, false, v1.ReasonDelivering},
-			{v1.DeliveryUpdating, true, v1.ReasonDelivering},
-			{v1.DeliveryFailed, true, v1.ReasonContentRejected},
-		} {
-			export := deliveredExport()
-			export.Status.Delivery.State = c.state
-			export.Status.Conditions[0].Message = "ConfigMap web is current. " + pod.String() + " 2 of 3 pods work."
-			d := stableDelivery(export)
-			d.exports = append(d.exports, *export) // Two exports may restart one StatefulSet.
-			d.inStable = c.inStable
-			set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
+const stuckPodNote = "The update of StatefulSet db waits for its unready old pod db-0."
 
-			got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d)
-			if got.Reason != c.want || strings.Count(got.Message, pod.String()) != 1 {
-				t.Errorf("%+v: deliveryCondition = %+v, want %s, and %q once", c, got, c.want, pod)
-			}
+func TestDeliveryConditionNamesStuckPodOnce(t *testing.T) {
+	for _, c := range []struct {
+		state    v1.DeliveryState
+		inStable bool
+		want     string
+	}{
+		{v1.DeliveryUpdating, false, v1.ReasonDelivering},
+		{v1.DeliveryUpdating, true, v1.ReasonDelivering},
+		{v1.DeliveryFailed, true, v1.ReasonContentRejected},
+	} {
+		export := deliveredExport()
+		export.Status.Delivery.State = c.state
+		export.Status.Advice.StuckPod = stuckPodNote
+		export.Status.Conditions[0].Message = "ConfigMap web is current. " + stuckPodNote + " 2 of 3 pods work."
+		d := stableDelivery(export)
+		d.exports = append(d.exports, *export) // Two exports may restart one StatefulSet.
+		d.inStable = c.inStable
+		set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
+
+		got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d)
+		if got.Reason != c.want || strings.Count(got.Message, stuckPodNote) != 1 {
+			t.Errorf("%+v: deliveryCondition = %+v, want %s, and %q once", c, got, c.want, stuckPodNote)
 		}
 	}
 }
 
 func TestLongVerdictNamesStuckPod(t *testing.T) {
-	pod := trialrule.StuckPod{Workload: "StatefulSet db", Namespace: "shop", Name: "db-10"}
 	export := deliveredExport()
 	export.Status.Delivery.State = v1.DeliveryUpdating
 	export.Status.Delivery.Message = strings.Repeat("A long cause. ", 100)
-	export.Status.Conditions[0].Message = pod.String()
+	export.Status.Advice.StuckPod = stuckPodNote
+	export.Status.Conditions[0].Message = stuckPodNote
 	set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
 
 	got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, stableDelivery(export))
-	if !strings.Contains(got.Message, pod.String()) {
-		t.Errorf("deliveryCondition = %+v, want %q", got, pod)
+	if !strings.Contains(got.Message, stuckPodNote) {
+		t.Errorf("deliveryCondition = %+v, want %q", got, stuckPodNote)
 	}
 }
 

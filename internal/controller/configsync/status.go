@@ -33,11 +33,15 @@ func (c ConditionReason) Error() string { return c.Message }
 
 // Reasonf returns a ConditionReason with a formatted message of bounded length.
 func Reasonf(reason, format string, args ...any) ConditionReason {
-	message := fmt.Sprintf(format, args...)
+	return ConditionReason{reason, Truncate(fmt.Sprintf(format, args...))}
+}
+
+// Truncate shortens a message to the limit of a status.
+func Truncate(message string) string {
 	if len(message) > maxMessageBytes {
 		message = message[:maxMessageBytes] + "..."
 	}
-	return ConditionReason{reason, strings.ToValidUTF8(message, "")}
+	return strings.ToValidUTF8(message, "")
 }
 
 // TooLarge returns the Ready reason for a resource beyond v1.MaxConfigBytes.

@@ -151,7 +151,7 @@ func (g *group) decide(o offer, own *v1.ExportOwnTrial) *decider {
 		d.recordOwnTrial()
 		d.reportUntried()
 	}
-	d.plan.Notes = append(d.plan.Notes, d.notes()...)
+	d.addNotes()
 	d.plan.Busy = d.plan.Busy || d.needsFrequentDecisions()
 	for _, e := range g.exports {
 		d.plan.Exports = append(d.plan.Exports,

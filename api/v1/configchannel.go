@@ -312,6 +312,10 @@ type ChannelRollout struct {
 	// +optional
 	Reason string `json:"reason,omitempty"`
 
+	// skippedImporter names one importer without whose verdict the rollout has completed.
+	// +optional
+	SkippedImporter string `json:"skippedImporter,omitempty"`
+
 	// endedBy is who withdrew, promoted or undid the rollout. It is empty for the leader.
 	// +optional
 	EndedBy string `json:"endedBy,omitempty"`

@@ -45,11 +45,13 @@ func (f *fileMerge) explain(fields iter.Seq[explainedField]) ([]byte, error) {
 }
 
 // FileWarnings returns the warnings of RenderFile without options, or its error.
-func (w *Workspace) FileWarnings(sources []Part) ([]string, error) {
+func (w *Workspace) FileWarnings(sources []Part) ([]Warning, error) {
 	f := w.newFileMerge(FileOptions{})
 	f.skipsEncoding = true
-	result, err := f.checkAndRender(sources)
-	return result.Warnings, err
+	if _, err := f.checkAndRender(sources); err != nil {
+		return nil, err
+	}
+	return *f.warnings, nil
 }
 
 // IsUnambiguousYAML reports whether a file is YAML without an unquoted value that parsers read differently, such as no

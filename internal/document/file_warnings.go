@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/document/internal/tree"
 	"github.com/conclave-dev/conclave/internal/document/yamlscalar"
 )
@@ -22,18 +21,6 @@ const (
 		"write true, false or a decimal number, or quote a text"
 	warnNoProfile = "has documents for other profiles only; check the spelling of profile"
 )
-
-// addAt is like add, but includes a line number. A repeated cause keeps the line of its first occurrence, so
-// that it stays one warning.
-func (w *warnings) addAt(key string, line int, cause string) {
-	for _, existing := range *w {
-		if strings.HasSuffix(existing.cause, cause) {
-			w.add(key, existing.cause)
-			return
-		}
-	}
-	w.add(key, remedy.AtLine(line, cause))
-}
 
 // convertAmbiguousScalars warns of YAML scalars whose type or value depends on the parser. A conversion to JSON or
 // TOML has to pick one interpretation. For a number such as 01234, that is a string with all its digits.

@@ -2,13 +2,13 @@ package document
 
 import (
 	"bytes"
+	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/internal/document/internal/plain"
 	"github.com/conclave-dev/conclave/internal/document/textfile"
@@ -38,30 +38,53 @@ const warningKeyBytes = 120
 
 // warnings collects a render's warnings, one for each cause. Each names the first affected key, and counts the
 // others.
-type warnings []warning
+type warnings []Warning
 
-type warning struct {
-	// lastKey is the key that was added last. It keeps repeats of one key from counting in moreKeys.
-	cause, firstKey, lastKey string
-	moreKeys                 int
+// Warning says that a render loses or changes the meaning of some keys.
+type Warning struct {
+	// Key is the first affected key, and MoreKeys counts the others.
+	Key      string
+	MoreKeys int
+	// Line is the place in Key, or 0 if the warning concerns the whole key.
+	Line int
+	// Cause completes a sentence that starts with the key.
+	Cause string
+	// lastKey is the key that was added last. It keeps repeats of one key from counting in MoreKeys.
+	lastKey string
 }
 
-func (w *warnings) add(key, cause string) {
+// String returns the warning as one line of a header.
+func (w Warning) String() string {
+	text := "key " + quoteKey(w.Key)
+	if w.MoreKeys > 0 {
+		text += fmt.Sprintf(" (and %d more)", w.MoreKeys)
+	}
+	if w.Line > 0 {
+		text += fmt.Sprintf(" line %d:", w.Line)
+	}
+	return text + " " + w.Cause
+}
+
+func (w *warnings) add(key, cause string) { w.addAt(key, 0, cause) }
+
+// addAt is like add, but includes a line number. A repeated cause keeps the line of its first occurrence, so
+// that it stays one warning.
+func (w *warnings) addAt(key string, line int, cause string) {
 	for i := range *w {
-		if existing := &(*w)[i]; existing.cause == cause {
+		if existing := &(*w)[i]; existing.Cause == cause {
 			if existing.lastKey != key {
 				existing.lastKey = key
-				existing.moreKeys++
+				existing.MoreKeys++
 			}
 			return
 		}
 	}
-	*w = append(*w, warning{cause: cause, firstKey: key, lastKey: key})
+	*w = append(*w, Warning{Key: key, Line: line, Cause: cause, lastKey: key})
 }
 
 func (w *warnings) lines() (lines []string) {
 	for _, one := range *w {
-		lines = append(lines, remedy.RenderWarning(quoteKey(one.firstKey), one.moreKeys, one.cause))
+		lines = append(lines, one.String())
 	}
 	return lines
 }

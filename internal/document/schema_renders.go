@@ -56,7 +56,7 @@ func (v *mergeValidator) check(key string, merged any) error {
 // of later violations are only counted under that warning.
 func (v *mergeValidator) warnOfViolation(key string, schemaErr *SchemaError) {
 	if v.warnings.breaksSchema() {
-		v.warnings.add(key, (*v.warnings)[0].cause)
+		v.warnings.add(key, (*v.warnings)[0].Cause)
 		return
 	}
 	violation := schemaErr.Violations[0].WithoutNames()
@@ -64,14 +64,14 @@ func (v *mergeValidator) warnOfViolation(key string, schemaErr *SchemaError) {
 	cause := fmt.Sprintf("%s at %.100s (%.30s); correct the overlay, or set the field that it replaces to null",
 		warnSchema, strconv.QuoteToASCII(violation.InstancePointer), keyword)
 	// Warnings are sent in HTTP headers, which may omit the later ones. So this warning goes first.
-	*v.warnings = slices.Insert(*v.warnings, 0, warning{cause: cause, firstKey: key, lastKey: key})
+	*v.warnings = slices.Insert(*v.warnings, 0, Warning{Key: key, Cause: cause, lastKey: key})
 }
 
 const warnSchema = "breaks its schema after the merge"
 
 // breaksSchema reports whether check has already warned of a violation.
 func (w *warnings) breaksSchema() bool {
-	return len(*w) > 0 && strings.HasPrefix((*w)[0].cause, warnSchema)
+	return len(*w) > 0 && strings.HasPrefix((*w)[0].Cause, warnSchema)
 }
 
 // checkPart decodes a merged value and checks it.

@@ -12,7 +12,6 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 
-	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
 )
 
@@ -35,8 +34,20 @@ type Violation struct {
 	// SchemaPointer is the violated keyword. It is empty if the value failed before any
 	// keyword was checked.
 	SchemaPointer string
+	// Keyword is that keyword's name, such as required. It is empty if SchemaPointer names none.
+	Keyword string
 	// Message says what is wrong. In the error's text, it follows InstancePointer.
 	Message string
+}
+
+// LacksField reports whether an object lacks a field that the schema requires.
+func (v Violation) LacksField() bool {
+	return slices.Contains([]string{"required", "dependentRequired", "dependencies"}, v.Keyword)
+}
+
+// HasTooLittle reports whether a value lacks a field, or has too few members, items or characters.
+func (v Violation) HasTooLittle() bool {
+	return v.LacksField() || slices.Contains([]string{"minProperties", "minItems", "minContains", "minLength"}, v.Keyword)
 }
 
 func (e *SchemaError) Error() string {
@@ -75,7 +86,11 @@ func violations(err error) []Violation {
 func collectViolations(e *jsonschema.ValidationError, found *[]Violation) {
 	v := Violation{InstancePointer: jsonPointer(e.InstanceLocation)}
 	if e.ErrorKind != nil {
-		v.SchemaPointer = keywordPointer(e)
+		path := keywordPath(e.ErrorKind)
+		v.SchemaPointer = docmodel.Clip(schemaPointer(e.SchemaURL) + jsonPointer(path))
+		if len(path) > 0 {
+			v.Keyword = path[0]
+		}
 	}
 	switch k := e.ErrorKind.(type) {
 	case *kind.Schema, *kind.Group, *kind.AllOf, *kind.Reference:
@@ -94,6 +109,7 @@ func collectViolations(e *jsonschema.ValidationError, found *[]Violation) {
 		}
 		v.InstancePointer = jsonPointer(append(slices.Clone(e.InstanceLocation), k.Property))
 		for _, cause := range named {
+			v.Keyword = cause.Keyword
 			v.SchemaPointer, v.Message = cause.SchemaPointer, docmodel.Clip("has a name that "+cause.Message)
 			*found = append(*found, v)
 		}
@@ -120,12 +136,12 @@ func schemaPointer(location string) string {
 	return docmodel.Clip(fragment)
 }
 
-// keywordPointer returns the JSON pointer of the violated keyword within the schema.
-func keywordPointer(e *jsonschema.ValidationError) string {
-	if k, ok := e.ErrorKind.(*kind.Dependency); ok { // The library calls the keyword "dependency".
-		return docmodel.Clip(schemaPointer(e.SchemaURL) + jsonPointer([]string{"dependencies", k.Prop}))
+// keywordPath returns the violated keyword, followed by any name within it.
+func keywordPath(k jsonschema.ErrorKind) []string {
+	if dependency, ok := k.(*kind.Dependency); ok { // The library calls the keyword "dependency".
+		return []string{"dependencies", dependency.Prop}
 	}
-	return docmodel.Clip(schemaPointer(e.SchemaURL) + jsonPointer(e.ErrorKind.KeywordPath()))
+	return k.KeywordPath()
 }
 
 // violationMessage describes a violated keyword, without quoting the value.
@@ -151,11 +167,11 @@ func violationMessage(k jsonschema.ErrorKind) string {
 		}
 		return "satisfies more than one of the alternatives"
 	case *kind.Required:
-		return remedy.Lacks + quoteNames(k.Missing)
+		return "lacks " + quoteNames(k.Missing)
 	case *kind.DependentRequired:
-		return remedy.Lacks + quoteNames(k.Missing) + fmt.Sprintf(", which %q requires", k.Prop)
+		return "lacks " + quoteNames(k.Missing) + fmt.Sprintf(", which %q requires", k.Prop)
 	case *kind.Dependency:
-		return remedy.Lacks + quoteNames(k.Missing) + fmt.Sprintf(", which %q requires", k.Prop)
+		return "lacks " + quoteNames(k.Missing) + fmt.Sprintf(", which %q requires", k.Prop)
 	case *kind.AdditionalItems:
 		return fmt.Sprintf("has %d more items than the schema lists", k.Count)
 	case *kind.Pattern:
@@ -174,11 +190,11 @@ func violationMessage(k jsonschema.ErrorKind) string {
 func countMessage(k jsonschema.ErrorKind) string {
 	switch k := k.(type) {
 	case *kind.MinProperties:
-		return remedy.HasFewerThan + fmt.Sprintf("%d members", k.Want)
+		return fmt.Sprintf("has fewer than %d members", k.Want)
 	case *kind.MaxProperties:
 		return fmt.Sprintf("has more than %d members", k.Want)
 	case *kind.MinItems:
-		return remedy.HasFewerThan + fmt.Sprintf("%d items", k.Want)
+		return fmt.Sprintf("has fewer than %d items", k.Want)
 	case *kind.MaxItems:
 		return fmt.Sprintf("has more than %d items", k.Want)
 	case *kind.UniqueItems:
@@ -186,11 +202,11 @@ func countMessage(k jsonschema.ErrorKind) string {
 	case *kind.Contains:
 		return "has no matching item"
 	case *kind.MinContains:
-		return remedy.HasFewerThan + fmt.Sprintf("%d matching items", k.Want)
+		return fmt.Sprintf("has fewer than %d matching items", k.Want)
 	case *kind.MaxContains:
 		return fmt.Sprintf("has more than %d matching items", k.Want)
 	case *kind.MinLength:
-		return remedy.HasFewerThan + fmt.Sprintf("%d characters", k.Want)
+		return fmt.Sprintf("has fewer than %d characters", k.Want)
 	case *kind.MaxLength:
 		return fmt.Sprintf("has more than %d characters", k.Want)
 	}

@@ -75,7 +75,8 @@ func TestQuestionsAgreeWithRenderFile(t *testing.T) {
 	}
 	sources := files("a.yaml", "db: {pool: 1}", "b.yaml", "db:")
 	want, _ := renderFile(sources, fileOptions{})
-	if got, err := w.FileWarnings(sources); err != nil || len(got) == 0 || !slices.Equal(got, want.Warnings) {
-		t.Errorf("got the warnings %q, %v, want %q", got, err, want.Warnings)
+	got, err := w.FileWarnings(sources)
+	if err != nil || len(got) != 1 || got[0].Key != "b.yaml" || got[0].Line != 1 || got[0].String() != want.Warnings[0] {
+		t.Errorf("got the warnings %#v, %v, want %q", got, err, want.Warnings)
 	}
 }

@@ -49,6 +49,8 @@ type Finding struct {
 	Column int `json:"column,omitempty"`
 	// Pointer locates a schema violation, as a JSON pointer.
 	Pointer string `json:"pointer,omitempty"`
+	// Keyword is the violated keyword of the schema, such as required. Only CheckSchemas sets it.
+	Keyword string `json:"keyword,omitempty"`
 	// ConfigSet names the ConfigSet that manages the key.
 	ConfigSet string `json:"configSet,omitempty"`
 	Message   string `json:"message"`
@@ -94,6 +96,9 @@ func (c *Client) check(ctx context.Context, txn Txn, query url.Values) (*CheckRe
 		body:     body,
 		header:   http.Header{"Content-Type": {"application/json"}},
 		readOnly: true,
+	}
+	if query.Has("schemas-only") {
+		post.header.Set("Prefer", "keywords")
 	}
 	result := new(CheckResult)
 	if err := c.post(ctx, post, result); err != nil {

@@ -56,6 +56,8 @@ type Options struct {
 	// that expires soon, and an endpoint of another cluster. Settings returns its warning in Settings.Warning
 	// instead. Calls may overlap and must not block.
 	OnWarning func(warning string)
+	// OnWarningCode, if not nil, gets the code of each such warning that has one. Calls may overlap and must not block.
+	OnWarningCode func(WarningCode)
 	// OnPending, if not nil, is called after a write for each channel whose readers won't see the write until a
 	// rollout. Nodes report only the channels that the caller may read. Calls may overlap and must not block.
 	OnPending func(namespace, channel, prefix string)

@@ -45,6 +45,9 @@ type Error struct {
 	// three are empty unless a node sent the error.
 	Code          Code
 	Title, Detail string
+	// Remedy is the part of Detail that tells a caller of the HTTP API what to do. A program can replace it with
+	// advice in its own terms. It is empty if the node doesn't name that part.
+	Remedy string
 	// Outcome says whether the write may have been applied. It is Rejected for every read.
 	Outcome Outcome
 	// Retryable is set if the same request may succeed later. It is never set when Outcome is Unknown, because a
@@ -64,6 +67,8 @@ type Error struct {
 	// with CodeHarmful. Harms may be incomplete.
 	Harms  []Harm
 	Digest string
+	// Shortfall may be set with CodeQuota, after the start of a rollout.
+	Shortfall Shortfall
 	// RequestID identifies the request in the node's log.
 	RequestID string
 	// Err is the reason why no reply could be read, such as the context's error. With a Code, it
@@ -72,6 +77,22 @@ type Error struct {
 	// Cause says why a node refused the credentials, such as "missing", "expired" or "revoked".
 	// With CodePruned, it is CauseSessionLost or empty.
 	Cause string
+}
+
+// Shortfall says by how much a rollout's release exceeds a quota. The zero value means that this is unknown.
+type Shortfall struct {
+	// MissingBytes is the number of bytes by which the release exceeds the quota.
+	MissingBytes int64
+	// UnusedBytes is the number of bytes freed by deleting all of the operator's releases that no channel uses.
+	UnusedBytes int64
+}
+
+// parseShortfall parses the header Conclave-Shortfall. It returns the zero value for a missing or malformed header.
+func parseShortfall(value string) (s Shortfall) {
+	if _, err := fmt.Sscanf(value, "missing=%d, unused=%d", &s.MissingBytes, &s.UnusedBytes); err != nil {
+		return Shortfall{}
+	}
+	return s
 }
 
 // CauseSessionLost means that a restore or recovery may have lost ReadOptions.MinRevision.
@@ -164,6 +185,8 @@ func (e *Error) parseResponse(header http.Header, body []byte) {
 	e.Code = problem.Code
 	e.Title = problem.Title
 	e.Detail = problem.Detail
+	e.Remedy = header.Get("Conclave-Remedy")
+	e.Shortfall = parseShortfall(header.Get("Conclave-Shortfall"))
 	e.RequestID = problem.RequestID
 	e.Retryable = problem.Retryable
 	e.OldestRevision = problem.OldestRevision

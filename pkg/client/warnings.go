@@ -5,6 +5,24 @@ import (
 	"net/http"
 )
 
+// WarningCode identifies a kind of warning for programs. Most warnings have no code, and later versions may add more.
+type WarningCode string
+
+const (
+	// WarningManaged means that a ConfigSet manages a written key, and will revert the write.
+	WarningManaged WarningCode = "managed"
+	// WarningLayers means that a render omits or reorders layers of its channel. It is the render's first warning.
+	WarningLayers WarningCode = "layers"
+)
+
+// warningCodes returns the codes of a response's warnings.
+func warningCodes(header http.Header) (codes []WarningCode) {
+	for _, code := range header["Conclave-Warning-Code"] {
+		codes = append(codes, WarningCode(code))
+	}
+	return codes
+}
+
 // WarningOptions choose the warnings of writes and dry runs.
 type WarningOptions struct {
 	// Fields asks for the field warnings: a field changes its kind, an overlay still sets a field that has left its

@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -38,9 +37,9 @@ func errorDetail(failure *client.Error) string {
 	if len(failure.Harms) > 0 {
 		return "the store refuses the change, because it would harm readers"
 	}
-	detail, _, _ := strings.Cut(failure.Detail, remedy.DeleteKeys)
-	if text := remedy.ByCode[string(failure.Code)]; text != "" {
-		detail = strings.TrimSuffix(strings.Replace(detail, ". "+text, "", 1), text)
+	detail := failure.Detail
+	if before, after, found := strings.Cut(detail, failure.Remedy); found && failure.Remedy != "" {
+		detail = strings.TrimSuffix(strings.TrimSuffix(before, ". "), "; ") + after
 	}
 	if list := failure.Violations; len(list) > 0 {
 		first := fmt.Sprintf(": at %q: %s", list[0].Pointer, list[0].Message)

@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -83,8 +82,8 @@ var adapterRemedies = map[client.Code]string{
 // detailOf returns the text of a node's error, with the adapter's remedy if it has one.
 func detailOf(failure *client.Error) string {
 	detail := cmp.Or(failure.Detail, failure.Title, string(failure.Code))
-	if own, ok := adapterRemedies[failure.Code]; ok {
-		return strings.Replace(detail, remedy.ByCode[string(failure.Code)], own, 1)
+	if own, ok := adapterRemedies[failure.Code]; ok && failure.Remedy != "" {
+		return strings.Replace(detail, failure.Remedy, own, 1)
 	}
 	return detail
 }

@@ -1,11 +1,10 @@
-// Package remedy holds the advice that ends the error details of the client API, and the texts that one program writes
-// and another recognizes. It also has the hints for wrong guesses at commands, flags and URLs.
+// Package remedy holds the advice that ends the error details of the client API, and the names and marks that several
+// programs use for authors and refusals. It also has the hints for wrong guesses at commands, flags and URLs.
 //
-// It promises one text for each error code. Programs of different releases read each other's texts, so the recognized
-// parts never change.
+// It promises one text for each error code. No program parses those texts, so they may change.
 //
 // It never imports another package of the project.
 //
-// internal/node/serving/httpapi appends the advice. internal/cli and internal/cli/consulapi replace it with advice about
-// their own flags. The node, the operator and the command line all write and recognize the other texts.
+// Package httpapi appends the advice, and repeats it in the header Conclave-Remedy. The command line and the Consul
+// adapter replace that part with advice about their own flags.
 package remedy

@@ -1,5 +1,8 @@
 package remedy
 
+// FreeDisk ends the detail of a write that the cluster has no disk space for.
+const FreeDisk = "delete keys and lower the history limit, or enlarge the volumes, and writes resume automatically"
+
 // ByCode says, for each error code, what the caller can do about it. It is read-only.
 var ByCode = map[string]string{
 	"malformed":              "Correct the part that detail names; /openapi.json has the syntax.",

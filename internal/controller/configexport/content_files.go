@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	"github.com/conclave-dev/conclave/internal/document"
 	store "github.com/conclave-dev/conclave/pkg/client"
@@ -87,9 +86,10 @@ func releaseOf(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 // channelWarnings returns a render's warning that it omits or reorders its channel's layers, if it has one. The
 // other warnings concern the node's merge, which readFiles doesn't use.
 func channelWarnings(served *store.Document) []string {
-	return slices.DeleteFunc(served.Warnings, func(warning string) bool {
-		return !remedy.IsLayersWarning(warning)
-	})
+	if served.LayersWarning == "" {
+		return nil
+	}
+	return []string{served.LayersWarning}
 }
 
 // boundedWorkspace returns a workspace for one merge, which fails beyond maxMergeBytes.

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	store "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness/tier"
 )
@@ -41,8 +40,12 @@ func TestChannelKeepsReleasesThatFreeTooLittle(t *testing.T) {
 		s.equal(release+" remains after a refused start", s.hasRelease(release), true)
 	}
 
-	shortfall := remedy.ParseShortfall(s.field(other, "status.conditions"))
-	s.setQuota(quota + shortfall.MissingBytes - shortfall.UnusedBytes + 100)
+	var missing, unused int64
+	_, figures, _ := strings.Cut(s.field(other, "status.conditions"), "the release needs ")
+	_, err := fmt.Sscanf(figures, "%d more bytes, and deleting the operator's unused releases would free %d",
+		&missing, &unused)
+	must(t, err)
+	s.setQuota(quota + missing - unused + 100)
 	s.await(other, "Synced")
 	for _, release := range orphans {
 		s.equal(release+" remains after a start that needed its bytes", s.hasRelease(release), false)

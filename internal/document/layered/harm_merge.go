@@ -157,7 +157,7 @@ func (f *HarmFinder) valueBefore(m Merge) []byte {
 // it.
 func onlyLacksField(v document.Violation, fields []ExplainedField) bool {
 	isDeletedHere := func(field ExplainedField) bool { return field.Deleted && IsWithin(field.Field, v.InstancePointer) }
-	return strings.Contains(v.Message, remedy.Lacks) && !slices.ContainsFunc(fields, isDeletedHere)
+	return v.LacksField() && !slices.ContainsFunc(fields, isDeletedHere)
 }
 
 // valueAt returns the part of a decoded value at a JSON pointer, or nil.
@@ -186,10 +186,10 @@ func (f *HarmFinder) DescribeViolation(sources []document.Part, fields []Explain
 			setters[field.Key] = true
 		}
 	}
-	if len(setters) > 1 && endsWithNamesake(sources) && !remedy.HasTooLittle(v.Message) {
+	if len(setters) > 1 && endsWithNamesake(sources) && !v.HasTooLittle() {
 		advice += ", or set the field that it replaces to null"
 	}
-	// A violation without a keyword comes from a node, which has masked the names if the first source is sensitive.
+	// A violation without a SchemaPointer comes from a node, which has masked the names if the first source is sensitive.
 	if isMasked := v.SchemaPointer == "" && f.IsSensitive(sources[0].Key); f.hidesAny(sources) && !isMasked {
 		v = v.WithoutNames()
 	}

@@ -226,7 +226,7 @@ var bakeRules = []rule{
 }
 
 func (s *scenario) awaitsCheck() bool {
-	return (&client.RolloutProgress{Waiting: s.progress.Waiting}).AwaitsCheck()
+	return (*client.RolloutProgress)(&s.progress).AwaitsCheck()
 }
 
 func TestRulesOfLeaving(t *testing.T) { checkRules(t, leavingRules) }

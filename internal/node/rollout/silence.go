@@ -30,7 +30,7 @@ func (d *decider) blockingSilence() string {
 		return group.awaitedReader()
 	}
 	if check := d.silentCheck(); check != "" && d.operatorRunsChecks() {
-		return checkToPass(check) + "; see whether the operator and its Prometheus run"
+		return d.awaitCheck(check) + "; see whether the operator and its Prometheus run"
 	}
 	return ""
 }

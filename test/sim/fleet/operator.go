@@ -197,8 +197,10 @@ func (w *world) apiRollout() *client.Rollout {
 		ScheduledRetries: int(c.Attempt.ScheduledRetries),
 		Accepted:         c.Attempt.Accepted,
 		Shared:           c.Attempt.Shared,
+		NoReplicas:       rollout.HadNoReplicas(r),
 		Progress: &client.RolloutProgress{
 			Waiting:        w.progress.Waiting,
+			AwaitedCheck:   w.progress.AwaitedCheck,
 			BakeLeftMillis: w.progress.BakeLeftMillis,
 			Readers:        w.progress.Readers,
 		},

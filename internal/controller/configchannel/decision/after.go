@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -181,7 +180,7 @@ func (o *Observed) untriedBy() string {
 	if !after.MatchesStable || after.MatchesOwn || after.Channel.Rollout == nil {
 		return ""
 	}
-	if after.Channel.Rollout.Reason != remedy.CompletedWithoutReplicas {
+	if !after.Channel.Rollout.NoReplicas {
 		return ""
 	}
 	return o.Resource.Spec.After

@@ -161,7 +161,7 @@ func TestTheEndOfTheBakeStartsARoundAtOnce(t *testing.T) {
 	if w.o.Round.Posted = true; w.last.Query != nil || w.last.Wait != 500*time.Millisecond {
 		t.Errorf("before the end, got the query %+v and a wait of %v", w.last.Query, w.last.Wait)
 	}
-	w.rollout.Progress.BakeLeftMillis, w.rollout.Progress.Waiting = 0, "check errors to pass after the bake"
+	w.rollout.Progress.BakeLeftMillis, w.rollout.Progress.AwaitedCheck = 0, "errors"
 	if w.reconcile(); w.last.Query == nil {
 		t.Error("no query after the bake")
 	}

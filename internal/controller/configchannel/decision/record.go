@@ -44,6 +44,7 @@ func (o *Observed) rolloutStatusOf(r *store.Rollout) *v1.ChannelRollout {
 		Release:          r.Release,
 		State:            string(r.State),
 		Reason:           r.Reason,
+		SkippedImporter:  r.SkippedImporter,
 		EndedBy:          r.EndedBy,
 		Stable:           o.Channel.Stable,
 		Guarded:          o.needsApproval(),

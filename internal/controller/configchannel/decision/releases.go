@@ -29,7 +29,7 @@ type Releases struct {
 	LacksSharedBytes bool
 	// Shortfall says by how much the new release exceeds a quota. It comes from the store's error, and is the zero
 	// value if the error doesn't say.
-	Shortfall remedy.Shortfall
+	Shortfall store.Shortfall
 }
 
 // LeftBy returns the releases to delete with a ConfigChannel's channel.

@@ -9,7 +9,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
@@ -162,7 +161,7 @@ func TestSharedPrefixes(t *testing.T) {
 }
 
 func TestRulesOfUntriedChange(t *testing.T) {
-	asleep := func(o *decision.Observed) { o.After.Channel.Rollout.Reason = remedy.CompletedWithoutReplicas }
+	asleep := func(o *decision.Observed) { o.After.Channel.Rollout.NoReplicas = true }
 	matchesOwn := func(o *decision.Observed) { o.After.MatchesOwn = true }
 	warns := starts
 	warns.events = "ChangeUntried"

@@ -68,7 +68,7 @@ func baking(readers ...string) edit {
 
 func bakeEnded(o *decision.Observed) {
 	progress := o.Channel.Rollout.Progress
-	progress.BakeLeftMillis, progress.Waiting = 0, "check errors to pass after the bake"
+	progress.BakeLeftMillis, progress.AwaitedCheck = 0, "errors"
 }
 
 func TestRulesOfChecksBeforeAStart(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
@@ -175,18 +174,18 @@ func TestDroppableTakesOneRevisionTogether(t *testing.T) {
 
 func TestDroppableMustFreeEnough(t *testing.T) {
 	for _, test := range []struct {
-		name    string
-		refusal string
-		want    int
+		name      string
+		shortfall store.Shortfall
+		want      int
 	}{
-		{"just enough", remedy.Shortfall{MissingBytes: 400, UnusedBytes: 400}.String(), 1},
-		{"the releases share their bytes", remedy.Shortfall{MissingBytes: 401, UnusedBytes: 400}.String(), 0},
-		{"an export reads the other release", remedy.Shortfall{MissingBytes: 501, UnusedBytes: 1000}.String(), 0},
-		{"a refusal without figures", "delete unused releases and channels, or raise the quota", 1},
+		{"just enough", store.Shortfall{MissingBytes: 400, UnusedBytes: 400}, 1},
+		{"the releases share their bytes", store.Shortfall{MissingBytes: 401, UnusedBytes: 400}, 0},
+		{"an export reads the other release", store.Shortfall{MissingBytes: 501, UnusedBytes: 1000}, 0},
+		{"a refusal without figures", store.Shortfall{}, 1},
 	} {
 		r := &decision.Releases{
 			Exports:   exportOf(v1.ExportSource{Release: "old-r2"}),
-			Shortfall: remedy.ParseShortfall("quota exceeded for the namespace; " + test.refusal),
+			Shortfall: test.shortfall,
 		}
 		for _, revision := range []uint64{1, 2} {
 			name := fmt.Sprint("old-r", revision)

@@ -123,8 +123,8 @@ var errMemberDiskFull = fmt.Errorf("%w: it has less than 242 MiB or 64 inodes fr
 
 // errDiskFull names the limit and the remedy. The full volume may be another member's.
 var errDiskFull = fmt.Errorf("%w: a write needs 306 MiB plus the size of a snapshot free on the leader's volume, "+
-	"and 242 MiB and 64 inodes on a majority of volumes (a delete needs only the majority)"+remedy.DeleteKeys+
-	" and lower the history limit, or enlarge the volumes, and writes resume automatically", config.ErrDiskFull)
+	"and 242 MiB and 64 inodes on a majority of volumes (a delete needs only the majority); %s",
+	config.ErrDiskFull, remedy.FreeDisk)
 
 // toStoreError converts an error of the replica to the store's equivalent. It returns other errors unchanged.
 func toStoreError(err error) error {

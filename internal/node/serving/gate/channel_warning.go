@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	"github.com/conclave-dev/conclave/internal/node/serving/readerdoc"
 	"github.com/conclave-dev/conclave/internal/node/serving/rendercache"
@@ -65,7 +64,7 @@ func (c *Call) layerWarning(
 	}
 	if !c.mayRender(complete) {
 		// A comparison would tell the caller what the other layers override.
-		return remedy.ThisRender + fmt.Sprintf("omits layers of channel %s that the caller may not read, so it may lack their values; "+
+		return fmt.Sprintf("this render omits layers of channel %s that the caller may not read, so it may lack their values; "+
 			"get read on all layers, and name only the channel", channel.Name)
 	}
 	if !c.gate.releases.DocumentsDiffer(ctx, deadline, view, release, key, complete) {
@@ -79,7 +78,7 @@ func (c *Call) layerWarning(
 	if !readerdoc.IsJoined(complete.Layers, rendercache.LayerSeparator, channel.Policy.Layers) {
 		advice = "name them all, in that order" // The short form can't select a folder within the layers.
 	}
-	return remedy.ThisRender + fmt.Sprintf("differs from channel %s, because it omits or reorders the layers %s; %s",
+	return fmt.Sprintf("this render differs from channel %s, because it omits or reorders the layers %s; %s",
 		channel.Name, names, advice)
 }
 

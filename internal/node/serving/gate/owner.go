@@ -6,6 +6,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -38,6 +39,7 @@ func (c *Call) warnOfOwner(revisionNumber uint64) {
 		if name, ok := search.ownerOf(change.Namespace, key); ok {
 			header.Add("Conclave-Warning",
 				fmt.Sprintf("key %+.200q is %s", key, managedBy(c.visibleOwner(change.Namespace, key, name))))
+			header.Add("Conclave-Warning-Code", string(client.WarningManaged))
 			return
 		}
 		if search.lookups >= maxOwnerLookups {
@@ -67,7 +69,7 @@ func managedBy(configSet string) string {
 	if configSet == "" {
 		owner = "a ConfigSet"
 	}
-	return "managed by " + owner + ", which reverts this write unless it is paused or was deleted; " + remedy.ChangeConfigSet
+	return "managed by " + owner + ", which reverts this write unless it is paused or was deleted; change the ConfigSet instead"
 }
 
 // ownerSearch finds the owners of one revision's keys, which share a namespace.

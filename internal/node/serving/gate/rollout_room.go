@@ -12,6 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/internal/node/rollout/withdrawn"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -56,7 +57,7 @@ func (c *Call) makeRoomAndGenerate(
 	case shortfall.MissingBytes <= 0 && len(sparing.Reversed) > 0:
 		return attempt(surplus)
 	case shortfall.MissingBytes > 0 && shortfall.UnusedBytes > 0:
-		return config.ReleaseRef{}, fmt.Errorf("%w; %s", refusal, shortfall)
+		return config.ReleaseRef{}, &ShortfallError{Shortfall: shortfall, refusal: refusal}
 	}
 	return config.ReleaseRef{}, refusal
 }
@@ -95,19 +96,19 @@ func (c *Call) deleteReleases(ctx context.Context, releases []*config.Release) e
 // ConfigChannel may lack the permission to read the quotas' usage.
 func (c *Call) measureShortfall(
 	ctx context.Context, next config.MakeRelease, surplus []*config.Release,
-) (remedy.Shortfall, error) {
+) (client.Shortfall, error) {
 	if err := c.gate.shortfalls.Acquire(ctx, 1); err != nil {
-		return remedy.Shortfall{}, err
+		return client.Shortfall{}, err
 	}
 	defer c.gate.shortfalls.Release(1)
 	view := c.gate.store.Current()
 	missing, err := view.ReleaseShortfall(next, c.author(), surplus)
 	unused := c.unusedByOperator(view)
 	if err != nil || len(unused) == 0 {
-		return remedy.Shortfall{MissingBytes: missing}, err
+		return client.Shortfall{MissingBytes: missing}, err
 	}
 	stillMissing, err := view.ReleaseShortfall(next, c.author(), slices.Concat(surplus, unused))
-	return remedy.Shortfall{MissingBytes: missing, UnusedBytes: missing - stillMissing}, err
+	return client.Shortfall{MissingBytes: missing, UnusedBytes: missing - stillMissing}, err
 }
 
 // unusedByOperator returns the releases that the operator has generated, that no channel serves, retries or can
@@ -127,3 +128,16 @@ func (c *Call) unusedByOperator(view *config.View) []*config.Release {
 		return c.worstDecision(needsOnPrefixes(namespace, access.Write, r.Prefix)) == denied
 	})
 }
+
+// ShortfallError is a quota's refusal of a rollout's release, where deleting unused releases would free some bytes.
+type ShortfallError struct {
+	client.Shortfall
+	refusal error
+}
+
+func (e *ShortfallError) Error() string {
+	return fmt.Sprintf("%v; the release needs %d more bytes, and deleting the operator's unused releases would free %d",
+		e.refusal, e.MissingBytes, e.UnusedBytes)
+}
+
+func (e *ShortfallError) Unwrap() error { return e.refusal }

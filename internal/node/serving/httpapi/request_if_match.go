@@ -35,7 +35,7 @@ func (h *Handler) serveIfMatch(row *route, w http.ResponseWriter, r *http.Reques
 	current := w.Header().Get("Etag")
 	for _, name := range []string{
 		"Etag", "Vary", "Content-Encoding", "Conclave-Keys", "Conclave-Release",
-		"Conclave-Channel", "Conclave-Layers", "Conclave-Sources", "Conclave-Warning",
+		"Conclave-Channel", "Conclave-Layers", "Conclave-Sources", "Conclave-Warning", "Conclave-Warning-Code",
 	} {
 		w.Header().Del(name)
 	}

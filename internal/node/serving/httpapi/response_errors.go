@@ -101,7 +101,8 @@ func (h *Handler) writeError(w http.ResponseWriter, r *http.Request, err error) 
 
 	body.addChallenge(header, err)
 	body.addSpecifics(r, kind, err)
-	body.addRemedy(kind, err)
+	body.addRemedy(header, kind, err)
+	setShortfallHeader(header, err)
 	body.Type = "/problems/" + strings.ReplaceAll(body.Code, "_", "-")
 	h.setRetryHeaders(header, kind, err)
 
@@ -242,31 +243,44 @@ func (p *problemBody) addChallenge(header http.Header, err error) {
 	header.Set("WWW-Authenticate", value)
 }
 
-// remedies says, for each error code, what the caller can do about it.
-var remedies = remedy.ByCode
-
-// addRemedy appends the code's remedy to the detail. It is not a field of its own,
-// because clients generated from the OpenAPI document may refuse unknown fields.
-func (p *problemBody) addRemedy(k *problem.Kind, err error) {
+// addRemedy appends the code's remedy to the detail. The header Conclave-Remedy repeats it, so that a program can put
+// its own advice in that place. It is no field, because clients generated from the OpenAPI document may refuse unknown
+// fields.
+func (p *problemBody) addRemedy(header http.Header, k *problem.Kind, err error) {
 	// The detail of an error with a cause, such as an expired token, already says what to do. Missing
 	// credentials are the exception.
 	if p.Cause != "" && p.Cause != problem.CauseMissing {
 		return
 	}
+	var text string
 	switch k {
 	case problem.Malformed, problem.Unsupported, problem.Invalid, problem.UnsupportedMediaType,
-		problem.FeatureLevel, problem.DiskFull, problem.MemberDiskFull, problem.MemoryFull, problem.Paused:
-	// These details name a more specific remedy.
+		problem.FeatureLevel, problem.MemberDiskFull, problem.MemoryFull, problem.Paused:
+		// These details name a more specific remedy.
+	case problem.DiskFull:
+		text = remedy.FreeDisk // The detail has it already.
 	case problem.Internal:
 		// The cause goes only to the log.
-		p.Detail = remedies[k.Code]
+		text = remedy.ByCode[k.Code]
+		p.Detail = text
 	default:
 		// The code's general remedy doesn't fit these two errors.
 		if weak := (*weakTagError)(nil); !errors.As(err, &weak) && !errors.Is(err, config.ErrAccessFull) {
-			p.Detail += ". " + remedies[k.Code]
+			text = remedy.ByCode[k.Code]
+			p.Detail += ". " + text
 		}
+	}
+	if text != "" {
+		header.Set("Conclave-Remedy", text)
 	}
 	if problemErr, ok := errors.AsType[*problem.Error](err); ok && problemErr.Advice != "" {
 		p.Detail += " " + problemErr.Advice
+	}
+}
+
+// setShortfallHeader says by how much a rollout's release exceeds a quota, if err has those figures.
+func setShortfallHeader(header http.Header, err error) {
+	if s, ok := errors.AsType[*gate.ShortfallError](err); ok {
+		header.Set("Conclave-Shortfall", fmt.Sprintf("missing=%d, unused=%d", s.MissingBytes, s.UnusedBytes))
 	}
 }

@@ -123,6 +123,8 @@ func describeRollout(view *config.View, namespace string, c *config.Channel) *cl
 		First:            r.First,
 		Expected:         int(r.Expected),
 		Reason:           r.Reason,
+		NoReplicas:       rollout.HadNoReplicas(r),
+		SkippedImporter:  rollout.SkippedImporter(r),
 		Message:          r.Message,
 		Now:              r.Now,
 		AwaitsApproval:   c.AwaitsApproval(),

@@ -55,6 +55,7 @@ func (h *Handler) postCheck(w http.ResponseWriter, r *http.Request, to target) e
 		More:     inspection.More,
 		Schemas:  inspection.Schemas,
 	}
+	_, wantsKeywords := preference(r, "keywords") // Released OpenAPI schemas forbid new fields.
 	for _, f := range inspection.Findings {
 		body := client.Finding{
 			Kind:     string(f.Kind),
@@ -66,6 +67,9 @@ func (h *Handler) postCheck(w http.ResponseWriter, r *http.Request, to target) e
 			Column:   f.Column,
 			Pointer:  f.Pointer,
 			Message:  f.Message,
+		}
+		if wantsKeywords {
+			body.Keyword = f.Keyword
 		}
 		if f.Warning {
 			body.Severity = "warning"

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/internal/node/serving/gate"
 	"github.com/conclave-dev/conclave/internal/system/httpserver"
@@ -63,7 +64,7 @@ func TestThePageOfTheAPITellsEveryError(t *testing.T) {
 		if k == problem.Invalid {
 			code += "_..."
 		}
-		if remedies[k.Code] == "" {
+		if remedy.ByCode[k.Code] == "" {
 			t.Errorf("%s has no remedy", k.Code)
 		}
 		if k.MayBeApplied {
@@ -72,7 +73,7 @@ func TestThePageOfTheAPITellsEveryError(t *testing.T) {
 		if k.Retryable {
 			retryable = "yes"
 		}
-		want = append(want, fmt.Sprintf("| %d | `%s` | %s | %s | %s |", k.Status, code, outcome, retryable, remedies[k.Code]))
+		want = append(want, fmt.Sprintf("| %d | `%s` | %s | %s | %s |", k.Status, code, outcome, retryable, remedy.ByCode[k.Code]))
 	}
 	sameRows(t, "docs/reference/errors.md", "## Errors", want)
 }

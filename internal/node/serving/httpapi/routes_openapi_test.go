@@ -240,7 +240,7 @@ var undocumentedHeaders = []string{
 	"Content-Type", "Content-Length", "Date", "Connection", "Transfer-Encoding",
 	"Cross-Origin-Resource-Policy",
 	"X-Content-Type-Options", "Content-Security-Policy", "Cache-Control", "Conclave-Access", "Conclave-Sensitive",
-	"Conclave-Cluster-Id", "Conclave-Token-Expires",
+	"Conclave-Cluster-Id", "Conclave-Token-Expires", "Conclave-Remedy", "Conclave-Warning-Code",
 }
 
 // operations calls visit with each operation of the document.

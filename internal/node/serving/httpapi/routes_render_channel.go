@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	"github.com/conclave-dev/conclave/internal/node/serving/gate"
 	"github.com/conclave-dev/conclave/internal/node/serving/rendercache"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -120,7 +122,8 @@ func (c *channelRead) setHeaders(header http.Header, layers []string) {
 	}
 	// A 304 has this warning too, because a release can change an omitted layer, and leave the document alone.
 	if c.served.Warning != "" {
-		header.Add("Conclave-Warning", c.served.Warning)
+		header["Conclave-Warning"] = slices.Insert(header["Conclave-Warning"], 0, c.served.Warning)
+		header.Add("Conclave-Warning-Code", string(client.WarningLayers))
 	}
 	if c.sendsChannelHeader {
 		header["Conclave-Channel"] = []string{c.channelHeader()}

@@ -47,7 +47,7 @@ const maxSourcesBytes = 3 << 10
 const maxListedBytes = maxSourcesBytes + 128
 
 // layerWarningBytes is the room for the warning that a channel adds to a render that omits some of its layers.
-const layerWarningBytes = 320
+const layerWarningBytes = 320 + len("Conclave-Warning-Code: layers\r\n")
 
 // layersHeader returns the value of the header Conclave-Layers.
 func layersHeader(prefixes []string) []string {

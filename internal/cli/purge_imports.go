@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/cli/explain"
 	"github.com/conclave-dev/conclave/internal/cli/rollouts"
+	"github.com/conclave-dev/conclave/internal/contract/writereason"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -22,6 +22,9 @@ import (
 //
 // The search goes by the reasons in the copies' history. The channel's readers would miss a ConfigSet that is paused or
 // has dropped its import. A purge of a copy's namespace removes those reasons, so the next search passes over it.
+//
+// A write with many imports has a reason that is cut off. Each key of that write with the right file name counts as a
+// copy, because a missed copy would keep the leaked value.
 
 // activityPageMax is the API's limit for a page of activity.
 const activityPageMax = 200
@@ -35,6 +38,8 @@ type importedCopy struct {
 	// isOutdated is set if the key's current value is older than the source key's.
 	isOutdated    bool
 	hasPastValues bool
+	// isUncertain is set if the reason of the last import is cut off, and names no source of the leaked file.
+	isUncertain bool
 }
 
 // copySearch finds the copies of --key.
@@ -60,7 +65,10 @@ func checkCopies(ctx context.Context, env *command.Env, c *client.Client, opts *
 	}
 	var steps strings.Builder
 	for _, found := range copies {
-		if found.isOutdated {
+		if found.isUncertain {
+			fmt.Fprintf(&steps, "\nKey %q of %s may be a copy, because its history can't name all of its ConfigSet's imports. If it has the leaked value, replace or delete it first.",
+				found.key, found.namespace)
+		} else if found.isOutdated {
 			fmt.Fprintf(&steps, "\nKey %q of %s is older than its source. First let its ConfigSet import the new value, or delete the key.",
 				found.key, found.namespace)
 		}
@@ -180,17 +188,21 @@ func (s *copySearch) findCopiesIn(
 		if err != nil {
 			return nil, err
 		}
-		at := slices.IndexFunc(versions, s.isImport)
+		at := slices.IndexFunc(versions, s.mayBeImport)
 		if at < 0 {
 			continue
 		}
 		write := versions[at].Entry
+		isCertain := s.namesSource(versions[at].Reason)
 		imported = append(imported, importedCopy{
 			namespace: namespace, key: key, author: write.Author, revision: write.Revision,
 			isOutdated:    at == 0 && write.Revision < s.sourceRevision,
 			hasPastValues: len(versions) > 1,
+			isUncertain:   !isCertain,
 		})
-		lastImports[write.Author] = max(lastImports[write.Author], write.Revision)
+		if isCertain {
+			lastImports[write.Author] = max(lastImports[write.Author], write.Revision)
+		}
 	}
 	for _, found := range imported {
 		// A ConfigSet's first import shares a write with its own keys, among them any overlay of the file. Later
@@ -227,10 +239,18 @@ func (s *copySearch) readVersions(ctx context.Context, namespace, key string) (v
 	return versions, nil
 }
 
-// isImport reports whether a version was imported from a channel that may have served --key.
-func (s *copySearch) isImport(version client.Change) bool {
-	return !version.Deleted && slices.ContainsFunc(explain.ImportReason.FindAllStringSubmatch(version.Reason, -1),
-		func(match []string) bool { return match[1] == s.opts.namespace && s.mayServeKey(match[2]) })
+// mayBeImport reports whether a version may have been imported from a channel that served --key.
+func (s *copySearch) mayBeImport(version client.Change) bool {
+	_, isCut := writereason.Imports(version.Reason)
+	return !version.Deleted && (isCut || s.namesSource(version.Reason))
+}
+
+// namesSource reports whether a write's reason names an import from a channel that may have served --key.
+func (s *copySearch) namesSource(reason string) bool {
+	sources, _ := writereason.Imports(reason)
+	return slices.ContainsFunc(sources, func(from writereason.Source) bool {
+		return from.Namespace == s.opts.namespace && s.mayServeKey(from.Channel)
+	})
 }
 
 // mayServeKey reports whether a channel has --key in a layer, or was deleted, so that its layers are unknown.

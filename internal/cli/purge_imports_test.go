@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/contract/writereason"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -55,6 +57,39 @@ func TestPurgeFailsUntilTheCopiesArePurged(t *testing.T) {
 func TestPurgeNamesACopyThatStillHasTheValue(t *testing.T) {
 	g := newSource(t)
 	g.importInto("shop", "platform/kafka")
+	g.rotateSource()
+	g.want(purgeSource, "", 1, `Key "cart/base/kafka.yaml" of shop is older than its source`)
+}
+
+// reasonOfEightImports returns the reason of a ConfigSet's first write. It has no room for the last import, which is
+// from platform/kafka.
+func reasonOfEightImports() string {
+	var causes []string
+	for i := range 7 {
+		other := writereason.Source{Namespace: strings.Repeat("n", 50), Channel: fmt.Sprint(strings.Repeat("c", 40), i)}
+		causes = append(causes, writereason.Import(other.Channel+"-r7", other))
+	}
+	last := writereason.Import("kafka-r3", writereason.Source{Namespace: "platform", Channel: "kafka"})
+	return writereason.Join(append(causes, last))
+}
+
+func TestPurgeNamesACopyWhoseReasonIsCut(t *testing.T) {
+	g := newSource(t)
+	withCutReason := " - --reason '" + reasonOfEightImports() + "'"
+	g.want("put shop "+copyKey+withCutReason, "brokers: a\n", 0, "")
+	g.want("put mail other.yaml"+withCutReason, "brokers: a\n", 0, "")
+	g.rotateSource()
+	g.want(purgeSource, "", 1, `Key "cart/base/kafka.yaml" of shop may be a copy`)
+
+	// The printed command ends the refusal, even if the key is no copy and stays as it is.
+	g.want("purge shop --key "+copyKey+" --admin --yes", "", 0, "rewritten")
+	g.want(purgeSource, "", 0, "rewritten")
+}
+
+func TestPurgeNamesACopyBeforeALaterCutReason(t *testing.T) {
+	g := newSource(t)
+	g.importInto("shop", "platform/kafka")
+	g.want("put shop cart/prod/kafka.yaml - --reason '"+reasonOfEightImports()+"'", "acks: all\n", 0, "")
 	g.rotateSource()
 	g.want(purgeSource, "", 1, `Key "cart/base/kafka.yaml" of shop is older than its source`)
 }

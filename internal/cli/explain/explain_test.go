@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/contract/writereason"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness/tier"
 )
@@ -291,7 +292,7 @@ func TestRepairKeysOfConfigSet(t *testing.T) {
 	}
 	f.save("secrets", `{"items": [`+strings.Join(records, ",")+`]}`)
 	check(changeBy(""), "helm rollback store 1 -n shop")
-	overwrite := &change{By: "configset:shop/web", Reason: revertedReason, Time: at(15)}
+	overwrite := &change{By: "configset:shop/web", Reason: writereason.Reverted, Time: at(15)}
 	check(append(changeBy(""), overwrite), "helm rollback store 1 -n shop")
 }
 
@@ -439,7 +440,7 @@ func TestGitRecipeWritesMessageThatNamesCommit(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
 	message := strings.TrimSpace(lines[len(lines)-1])
 	want := "commit " + lines[0] + ` by Ann Lee: Say "$(hi)": long`
-	if !strings.HasPrefix(message, want) || len(message) > 256 || !commitReason.MatchString(message) {
+	if !strings.HasPrefix(message, want) || len(message) > 256 || writereason.Commit(message) != lines[0] {
 		t.Errorf("the message is %q, want at most 256 bytes that start with %q", message, want)
 	}
 }

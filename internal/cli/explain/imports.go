@@ -5,21 +5,15 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/contract/exportmeta"
 	"github.com/conclave-dev/conclave/internal/contract/remedy"
+	"github.com/conclave-dev/conclave/internal/contract/writereason"
 	"github.com/conclave-dev/conclave/internal/document"
 )
-
-// importedRelease starts the reason of an import. Stored history has that text, so it never changes.
-const importedRelease = "imported release "
-
-// ImportReason captures the namespace and the channel of an import's source.
-var ImportReason = regexp.MustCompile(importedRelease + `\S+ of ([^/\s]+)/([^;\s]+)`)
 
 // traceImports sets Imported in the fields that come from an imported key of a version.
 func (sec *section) traceImports(v *version, fields []*field) {
@@ -39,20 +33,21 @@ func (sec *section) traceImports(v *version, fields []*field) {
 		}
 		return s
 	}
-	channels := map[string]*source{}
+	channels := map[writereason.Source]*source{}
 	for _, key := range slices.Sorted(maps.Keys(byKey)) {
 		entry, name := v.entries[key], path.Base(key)
 		write := sec.source.changeAt(key, entry.Revision, entry.Author)
 		// One write may have the ConfigSet's own keys and several imports. The source has a file with the same bytes.
-		for _, match := range ImportReason.FindAllStringSubmatch(write.Reason, -1) {
-			if channels[match[0]] == nil {
-				channels[match[0]] = open(match[1], match[2])
+		origins, _ := writereason.Imports(write.Reason)
+		for _, origin := range origins {
+			if channels[origin] == nil {
+				channels[origin] = open(origin.Namespace, origin.Channel)
 			}
-			live := cmp.Or(channels[match[0]].live, new(version))
+			live := cmp.Or(channels[origin].live, new(version))
 			if !slices.ContainsFunc(live.layers, func(layer string) bool { return live.entries[layer+name].Version > 0 }) {
 				continue
 			}
-			from := open(match[1], match[2], name)
+			from := open(origin.Namespace, origin.Channel, name)
 			digest := exportmeta.Digest(map[string]string{name: string(entry.Value)})
 			if imported := from.find(content{digest: digest}); imported != nil {
 				sec.linkImport(from, imported, write, byKey[key])

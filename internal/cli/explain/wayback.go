@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/contract/remedy"
+	"github.com/conclave-dev/conclave/internal/contract/writereason"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -19,12 +19,6 @@ type step struct {
 	Text    string `json:"text"`
 	Command string `json:"command,omitempty"`
 }
-
-// commitReason matches spec.message as the recipe in docs/use/git.md writes it.
-var commitReason = regexp.MustCompile(`^commit ([0-9a-f]{7,64}) by `)
-
-// revertedReason is the reason with which the operator overwrites a manual change of a ConfigSet's keys.
-const revertedReason = "reverted a change that the ConfigSet doesn't declare"
 
 // repairStepsMax limits the revisions that are searched for the values to which a change has returned.
 const repairStepsMax = 20
@@ -196,19 +190,19 @@ func (sec *section) differsFrom(r client.Release) bool {
 // repairKeys returns the steps that revert changes where they were made. changes are sorted, newest first.
 func repairKeys(env *command.Env, k *kube, changes []*change) (steps []step) {
 	// If the operator has only overwritten a manual change, no deploy can take that back.
-	changes = slices.DeleteFunc(changes, func(c *change) bool { return c.Reason == revertedReason })
+	changes = slices.DeleteFunc(changes, func(c *change) bool { return c.Reason == writereason.Reverted })
 	for i, c := range changes {
 		owner, isDeclared := strings.CutPrefix(c.By, remedy.ConfigSetAuthor)
-		commit := commitReason.FindStringSubmatch(c.Reason)
+		commit := writereason.Commit(c.Reason)
 		switch {
 		case !isDeclared:
 			steps = append(steps, revertRevision(env, c, changes))
-		case strings.HasPrefix(c.Reason, importedRelease):
+		case writereason.IsOnlyImport(c.Reason):
 			steps = append(steps, step{Text: fmt.Sprintf("ConfigSet %s %s. Revert the change in that source, or override it.", owner, c.Reason)})
-		case commit != nil:
+		case commit != "":
 			steps = append(steps, step{
 				fmt.Sprintf("Revert the commit in the repository of ConfigSet %s, and push:", owner),
-				"git revert --no-edit -m 1 " + commit[1],
+				"git revert --no-edit -m 1 " + commit,
 			})
 		// One rollback of Helm covers all of a ConfigSet's changes, so only the oldest counts.
 		case !slices.ContainsFunc(changes[i+1:], func(older *change) bool { return older.By == c.By }):

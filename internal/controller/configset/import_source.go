@@ -5,13 +5,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"path"
 	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/contract/writereason"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	"github.com/conclave-dev/conclave/internal/exchange"
 	store "github.com/conclave-dev/conclave/pkg/client"
@@ -37,7 +37,8 @@ func (o *observed) readRelease(
 	doc, err := s.Render(store.WithSensitive(ctx, &sensitive), spec.Namespace, options)
 	if err == nil {
 		release.name = cmp.Or(doc.Release, options.Release)
-		release.message = fmt.Sprintf("imported release %s of %s", release.name, sourceName(spec.Namespace, spec.Channel))
+		release.message = writereason.Import(release.name,
+			writereason.Source{Namespace: spec.Namespace, Channel: spec.Channel})
 		release.etag = doc.ETag
 		err = o.refuseChain(spec, doc.Layers)
 	}

@@ -42,7 +42,7 @@ func TestTransitiveImports(t *testing.T) {
 
 func TestEveryBanHasAReason(t *testing.T) {
 	for dir, rule := range ModuleRules {
-		if sum, _ := ModuleRules.ruleFor(strings.TrimSuffix(dir, "/...")); len(sum.May) == 0 {
+		if sum, _ := ModuleRules.ruleFor(strings.TrimSuffix(dir, "/...")); len(sum.allowed()) == 0 {
 			t.Errorf("%s: its rows allow nothing", dir)
 		}
 		for _, ban := range rule.Never {

@@ -1,7 +1,8 @@
 // Package arch checks the module's source against four sets of rules.
 //
-//   - Imports (rules*.go): each package has a row with its allowed and banned imports, and a reason
-//     for each ban. A package without a row fails. TransitiveRules also limits indirect imports.
+//   - Imports (picture.go, rules*.go): a folder imports only the folders that are drawn below it. Further rows
+//     list the allowed libraries, and the bans that the picture doesn't imply, each with its reason. A package
+//     without a row fails. TransitiveRules also limits indirect imports.
 //   - Sizes (size.go): a function has at most 90 lines and a file 500, tests included. Generated files, named
 //     zz_generated*, are exempt.
 //   - Style (style.go): a line has at most 120 columns, and && inside || has parentheses.

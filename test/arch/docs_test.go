@@ -9,14 +9,12 @@ import (
 	"testing"
 )
 
-// This test fails when a file that the architecture page names is moved or deleted.
-func TestArchitecturePageNamesOnlyWhatExists(t *testing.T) {
+func TestArchitecturePageListsOnlyWhatExists(t *testing.T) {
 	const page = "docs/ARCHITECTURE.md"
 	text, err := os.ReadFile(filepath.Join("..", "..", page))
 	if err != nil {
 		t.Fatal(err)
 	}
-	quoted := regexp.MustCompile("`((?:api|cmd|config|internal|pkg|test)/[a-zA-Z0-9_./-]+)`")
 	expectExists := func(index int, path string) {
 		if _, err := os.Stat(filepath.Join("..", "..", path)); err != nil {
 			t.Errorf("%s:%d: there is no %s", page, index+1, path)
@@ -24,13 +22,9 @@ func TestArchitecturePageNamesOnlyWhatExists(t *testing.T) {
 	}
 	// A list of packages has a folder on a line of its own, and then an indented line for each package.
 	folderLine := regexp.MustCompile(`^[a-z/]+/$`)
-	named, listed := 0, 0
+	listed := 0
 	folder := ""
 	for i, line := range strings.Split(string(text), "\n") {
-		for _, match := range quoted.FindAllStringSubmatch(line, -1) {
-			named++
-			expectExists(i, match[1])
-		}
 		if folder != "" && strings.HasPrefix(line, "  ") {
 			listed++
 			expectExists(i, folder+strings.Fields(line)[0])
@@ -38,8 +32,27 @@ func TestArchitecturePageNamesOnlyWhatExists(t *testing.T) {
 			folder = folderLine.FindString(line)
 		}
 	}
-	if named < 20 || listed < 20 {
-		t.Errorf("%s names %d places and lists %d packages: has its way of naming them changed?", page, named, listed)
+	if listed < 20 {
+		t.Errorf("%s lists %d packages: has its way of listing them changed?", page, listed)
+	}
+}
+
+func TestEverySourcePathThatAPageNamesExists(t *testing.T) {
+	quoted := regexp.MustCompile("`((?:api/v1|cmd|internal|pkg|test|config/(?:crd|kustomize|monitoring))[a-zA-Z0-9_./-]*)`")
+	named := 0
+	for page, text := range pages(t) {
+		for _, match := range quoted.FindAllStringSubmatch(text, -1) {
+			if !strings.Contains(match[1], "/") {
+				continue
+			}
+			named++
+			if _, err := os.Stat(filepath.Join("..", "..", match[1])); err != nil {
+				t.Errorf("%s: there is no %s", page, match[1])
+			}
+		}
+	}
+	if named < 20 {
+		t.Errorf("the pages name %d paths: has their way of naming them changed?", named)
 	}
 }
 

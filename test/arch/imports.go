@@ -17,10 +17,7 @@ func (r Rules) ruleFor(dir string) (merged Rule, found bool) {
 		if !matches("./"+row, "./"+dir) {
 			continue
 		}
-		rule := r[row]
-		merged.May = append(merged.May, rule.May...)
-		merged.Never = append(merged.Never, rule.Never...)
-		merged.NeverUses = append(merged.NeverUses, rule.NeverUses...)
+		merged = merged.plus(r[row])
 		found = true
 	}
 	return merged, found
@@ -33,10 +30,22 @@ func (r Rules) ruleFor(dir string) (merged Rule, found bool) {
 type Rule struct {
 	// May lists the allowed imports.
 	May []string
-	// Never lists banned imports, each with its reason. A ban overrides May.
+	// Only, if it isn't empty, replaces May, including the May of every subtree. Pure packages use it.
+	Only []string
+	// Never lists banned imports, each with its reason. A ban overrides May and Only.
 	Never []Ban
 	// NeverUses bans individual identifiers, such as time.Now, of packages that May allows.
 	NeverUses []NameBan
+}
+
+// plus returns a rule with the lists of both rules.
+func (r Rule) plus(other Rule) Rule {
+	return Rule{
+		May:       slices.Concat(r.May, other.May),
+		Only:      slices.Concat(r.Only, other.Only),
+		Never:     slices.Concat(r.Never, other.Never),
+		NeverUses: slices.Concat(r.NeverUses, other.NeverUses),
+	}
 }
 
 // A Ban forbids some imports, and gives the reason.
@@ -86,10 +95,18 @@ func (r Rule) checkImport(imported string) string {
 			return fmt.Sprintf("must never import %s: %s", imported, ban.Reason)
 		}
 	}
-	if matchesAny(r.May, imported) {
+	if matchesAny(r.allowed(), imported) {
 		return ""
 	}
 	return fmt.Sprintf("may not import %s: its row in test/arch/rules_*.go doesn't list it", imported)
+}
+
+// allowed returns the patterns of the allowed imports.
+func (r Rule) allowed() []string {
+	if len(r.Only) > 0 {
+		return r.Only
+	}
+	return r.May
 }
 
 // matchesAny reports whether any of the patterns matches the import.

@@ -2,10 +2,6 @@ package arch
 
 import "slices"
 
-// These are import rules, keyed by package folder. May lists the allowed imports, and Never the banned ones with
-// a reason. In a pattern, "std" is the standard library, "./" the module's root, and "/..." a whole subtree.
-// rules.go defines the shared groups of patterns and the shared reasons.
-
 // testSupport has the rules for packages that only tests use. The rules of shipped packages don't allow
 // importing them.
 var testSupport = Rules{
@@ -15,15 +11,14 @@ var testSupport = Rules{
 		Never: []Ban{{network, oneTransport}, {badger, oneStorage}, {storePackages, notTheStore}},
 	},
 	"pkg/config/internal/statetest": {
-		May: slices.Concat([]string{"std", "./pkg/access", "./pkg/config", "github.com/klauspost/compress/s2"},
+		Only: slices.Concat([]string{"std", "./pkg/access", "./pkg/config", "github.com/klauspost/compress/s2"},
 			layers("logcmd", "machine")),
 	},
 	"internal/controller/raftcluster/fixture": {
-		May: []string{
-			"std", "./api/v1", "./internal/contract/admin", "k8s.io/api/...", "k8s.io/apimachinery/...", "k8s.io/utils/ptr",
-		},
 		Never: []Ban{{[]string{"./internal/controller/..."}, "the tests of those packages import it"}},
 	},
+	"test/sim":     {May: []string{"std"}},
+	"test/measure": {May: []string{"std"}},
 	"test/sim/cluster": {
 		May: slices.Concat([]string{"std", "./pkg/raft", "./pkg/raft/replica",
 			"./test/harness/rafttest", "./pkg/config", "./test/e2e/history",
@@ -99,8 +94,8 @@ var testSupport = Rules{
 		Never: []Ban{{product, "it must report on a product that doesn't compile"}},
 	},
 	"test/harness/solonode/...": {
-		May: []string{"std", "./internal/node/serving/httpapi", "./internal/node/rollout/readertable", "./pkg/config",
-			"./test/harness/..."},
+		May: []string{"std", "./internal/node/serving/httpapi", "./internal/node/rollout/readertable",
+			"./pkg/client", "./pkg/config", "./test/harness/..."},
 	},
 	"test/harness/oldstore": {
 		May: []string{"std", "./internal/contract/feature", "./pkg/config", "./pkg/raft", "./pkg/raft/badgerlog"},
@@ -118,7 +113,6 @@ var testSupport = Rules{
 		Never: []Ban{{product, "it only builds and starts an S3 server"}},
 	},
 	"internal/node/serving/identity/identitytest": {
-		May:   []string{"std", "./internal/contract/admin", "github.com/go-jose/go-jose/v4/..."},
 		Never: []Ban{{[]string{"./internal/node/serving/identity"}, "the tests of that package import it"}},
 	},
 	"test/harness/kubesim": {

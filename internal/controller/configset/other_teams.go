@@ -113,7 +113,7 @@ var exportFailures = []string{
 // doesn't count, because this release may be the fix.
 func (d delivery) hasFailed(export *v1.ConfigExport) bool {
 	record := export.Status.Delivery
-	isOnStable := hasCurrentStatus(export) && record != nil && d.describesStableRelease(record)
+	isOnStable := hasCurrentStatus(export) && record != nil && record.Release == d.channel.Status.Stable
 	isBlocked := slices.Contains(exportFailures, configsync.ReadyReason(&export.Status.SyncStatus))
 	return mistakeOf(export).Reason != "" || (isOnStable && (record.State == v1.DeliveryFailed || isBlocked))
 }

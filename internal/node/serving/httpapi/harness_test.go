@@ -24,7 +24,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/serving/identity"
 	"github.com/conclave-dev/conclave/internal/node/serving/identity/identitytest"
 	"github.com/conclave-dev/conclave/internal/system/httpserver"
-	"github.com/conclave-dev/conclave/pkg/client"
+	sdk "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -148,10 +148,10 @@ func (f *fakeReplicator) set(change func(*fakeReplicator)) {
 type fakeStatus struct{ err error }
 
 func (f fakeStatus) Cluster(context.Context) (httpapi.ClusterStatus, error) {
-	return httpapi.ClusterStatus{Cluster: client.Cluster{
+	return httpapi.ClusterStatus{Cluster: sdk.Cluster{
 		ClusterID: "c0ffee", Name: "node-1", Version: "test", Ready: true, Leader: "node-1", Term: 3,
 		CommitIndex: 7, AppliedIndex: 7,
-		Members: []client.Member{{MemberID: "00000000000000aa", Name: "node-1", Role: "Voter"}},
+		Members: []sdk.Member{{MemberID: "00000000000000aa", Name: "node-1", Role: "Voter"}},
 	}}, f.err
 }
 

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -283,13 +282,13 @@ func TestLongFormWarnsOfOtherLayers(t *testing.T) {
 			if !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
 				t.Errorf("%s of %s by %s: got the warning %q, want %q", where, c.query, c.who, got, c.want)
 			}
-			if got != "" && !remedy.IsLayersWarning(got) {
-				t.Errorf("IsLayersWarning(%q) = false, so an export would drop the warning", got)
-			}
 		}
 		name := fmt.Sprint("pod-", i)
 		full := e.ok(c.who, getOf(shortProd+c.query, "Conclave-Reader: "+name))
 		check("200", full.header.Get("Conclave-Warning"))
+		if code := full.header.Get("Conclave-Warning-Code"); (code == "layers") != (c.want != "") {
+			t.Errorf("%s by %s: Conclave-Warning-Code = %q, want layers exactly with a warning", c.query, c.who, code)
+		}
 		unchanged := e.by(c.who, getOf(shortProd+c.query, "If-None-Match: "+full.header.Get("ETag")))
 		check("304", unchanged.header.Get("Conclave-Warning"))
 

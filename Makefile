@@ -201,7 +201,7 @@ soak: bin/node bin/bench ## run a 45-minute soak test at 70 % load into bin/soak
 bench-quick:
 	$(MAKE) bench BENCH=--quick
 bench-go:
-	go test -run '^$$' -bench . ./pkg/... ./internal/node/serving/httpapi ./internal/node/rollout/...
+	go test -run '^$$' -bench . ./pkg/... ./internal/document/... ./internal/node/serving/httpapi ./internal/node/rollout/...
 bench-operator: bin/kube ## measure the operator with 500 protected Deployments, and with 200 importers (idle Linux, 6 minutes)
 	$(with-assets) go test ./internal/controller/configsync -run '^$$' -bench 'Operator|ImportWave' -benchtime 1x $(BENCH)
 PROFILE ?= W2,R1

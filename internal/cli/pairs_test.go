@@ -105,7 +105,8 @@ func (f *layoutFixture) get(target string) (body, warnings string) {
 }
 
 // pairingPlaces has each place that pairs files, with a probe that reports whether the place treats the layout's files
-// as a pair. TestAfterReportsOverriddenFields covers the operator, and test/e2e/console/pairs.test.js the console's pages.
+// as a pair. TestAfterReportsOverriddenFields covers the operator, and test/e2e/console/pairs.test.js the console's
+// pages.
 var pairingPlaces = map[string]struct {
 	// needsKinds is set if the place concerns schemas, sections or kinds, which dotenv files lack.
 	needsKinds bool

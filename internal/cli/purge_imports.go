@@ -64,20 +64,26 @@ func checkCopies(ctx context.Context, env *command.Env, c *client.Client, opts *
 		return fmt.Errorf("the search for imported copies of %q failed, so purge again: %w", opts.key, err)
 	}
 	var steps strings.Builder
+	verb := "may have copied"
 	for _, found := range copies {
+		advice := "Purge the copy"
 		if found.isUncertain {
-			fmt.Fprintf(&steps, "\nKey %q of %s may be a copy, because its history can't name all of its ConfigSet's imports. If it has the leaked value, replace or delete it first.",
-				found.key, found.namespace)
-		} else if found.isOutdated {
+			fmt.Fprintf(&steps, "\nKey %q of %s may be a copy, because its history can't name all of its ConfigSet's imports. Check it with: %s history %[2]s %[4]s%[5]s",
+				found.key, found.namespace, env.ProgramName(), command.ShellWord(found.key), command.ConnectionFlags(env))
+			advice = "If it has had the leaked value, replace or delete it, and then purge it"
+		} else {
+			verb = "have copied"
+		}
+		if found.isOutdated && !found.isUncertain {
 			fmt.Fprintf(&steps, "\nKey %q of %s is older than its source. First let its ConfigSet import the new value, or delete the key.",
 				found.key, found.namespace)
 		}
-		fmt.Fprintf(&steps, "\nPurge the copy: %s purge %s --key %s%s",
-			env.ProgramName(), found.namespace, command.ShellWord(found.key), command.ConnectionFlags(env))
+		fmt.Fprintf(&steps, "\n%s: %s purge %s --key %s%s",
+			advice, env.ProgramName(), found.namespace, command.ShellWord(found.key), command.ConnectionFlags(env))
 	}
 	if len(copies) > 0 {
-		return fmt.Errorf("%s is purged, but imports have copied an older version of %q%s",
-			opts.namespace, opts.key, steps.String())
+		return fmt.Errorf("%s is purged, but imports %s an older version of %q%s",
+			opts.namespace, verb, opts.key, steps.String())
 	}
 	isImported := func(ch client.Channel) bool {
 		return s.mayServeKey(ch.Name) && rollouts.HasImporterOf(ctx, env, c, opts.namespace, &ch, path.Base(opts.key))

@@ -45,6 +45,7 @@ func TestRollbackHintForConfigSetNamesGit(t *testing.T) {
 		case r.Method == http.MethodPut:
 			w.Header().Set("Conclave-Pending", "pay/live/app%2F")
 			w.Header().Set("Conclave-Warning", `key "app/v" is managed by a ConfigSet; change the ConfigSet instead`)
+			w.Header().Set("Conclave-Warning-Code", "managed")
 		default:
 			fmt.Fprint(w, `{"name":"live","stable":"live-r6","policy":{"prefix":"app/"}}`)
 		}

@@ -11,6 +11,8 @@ type WarningCode string
 const (
 	// WarningManaged means that a ConfigSet manages a written key, and will revert the write.
 	WarningManaged WarningCode = "managed"
+	// WarningShrunk means that a written file loses most of its fields. It needs WarningOptions.Fields.
+	WarningShrunk WarningCode = "shrunk"
 	// WarningLayers means that a render omits or reorders layers of its channel. It is the render's first warning.
 	WarningLayers WarningCode = "layers"
 )

@@ -42,7 +42,8 @@ func TestEverySourcePathThatAPageNamesExists(t *testing.T) {
 	named := 0
 	for page, text := range pages(t) {
 		for _, match := range quoted.FindAllStringSubmatch(text, -1) {
-			if !strings.Contains(match[1], "/") {
+			// The changelog also names what is gone.
+			if !strings.Contains(match[1], "/") || filepath.Base(page) == "CHANGELOG.md" {
 				continue
 			}
 			named++

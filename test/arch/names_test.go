@@ -10,7 +10,7 @@ func TestRulesKeepIOAndTheClockOutOfThePlanner(t *testing.T) {
 	for source, want := range map[string]string{
 		`import "context"`: "never import context",
 		`import "sigs.k8s.io/controller-runtime/pkg/client"`:                 "never import sigs.k8s.io",
-		`import "example.org/m/internal/contract/admin"; var c admin.Client`: "never use ./internal/admin.Client",
+		`import "example.org/m/internal/contract/admin"; var c admin.Client`: "contract/admin.Client",
 		`import "time"; var now = time.Now`:                                  "never use time.Now",
 		`import m "k8s.io/apimachinery/pkg/apis/meta/v1"; var now = m.Now()`: "v1.Now",
 		`import . "time"`: "dot-import time",

@@ -24,7 +24,16 @@ var nodePicture = picture{
 	{"internal/node/problem"},
 }
 
-const onlyDownwards = "a folder imports only the folders that docs/ARCHITECTURE.md draws below it"
+// documentPicture orders the layers inside internal/document.
+var documentPicture = picture{
+	{"internal/document/internal/revert", "internal/document/internal/summary"},
+	{"internal/document/internal/threeway"},
+	{"internal/document/internal/tree"},
+	{"internal/document/internal/plain"},
+	{"internal/document/internal/docmodel"},
+}
+
+const onlyDownwards = "a folder imports only the folders that test/arch/picture.go draws below it"
 
 // rules returns one rule for each folder. It allows the standard library and the folders below, and bans the rest of
 // the picture.

@@ -21,6 +21,10 @@ var controlPlane = Rules{
 		Never: []Ban{{kubernetes, "the benchmark of broken members runs it without Kubernetes"}},
 	},
 
+	"internal/controller/raftcluster/declared": {
+		Never: []Ban{{[]string{"k8s.io/client-go/...", "sigs.k8s.io/..."}, "it calls only the store"}},
+	},
+
 	// The remaining packages are pure decisions and builders.
 	"internal/controller/raftcluster/resources": {
 		Only: []string{
@@ -64,7 +68,7 @@ var controlPlane = Rules{
 	},
 	"internal/controller/configchannel/decision": {
 		Only: []string{"cmp", "fmt", "slices", "strings", "time", "unicode", "./api/v1", "./pkg/client",
-			"./internal/controller/retry", "./internal/contract/remedy", "k8s.io/apimachinery/...", "k8s.io/utils/ptr"},
+			"./internal/controller/retry", "./internal/contract/...", "k8s.io/apimachinery/...", "k8s.io/utils/ptr"},
 		NeverUses: []NameBan{{"./pkg/client", "Client|New", decidesOnly}, {"time", "Now|Since|Until|Sleep|After", noClock}},
 	},
 	"internal/controller/retry": {
@@ -80,12 +84,12 @@ var controlPlane = Rules{
 		NeverUses: []NameBan{{"./pkg/client", "Client|New", decidesOnly}, {"time", "Now|Since|Until", noClock}},
 	},
 	"internal/controller/configexport/podread": {
-		Only: []string{"slices", "time", "./api/v1", "k8s.io/api/core/v1",
+		Only: []string{"slices", "time", "./api/v1", "k8s.io/api/core/v1", "./internal/contract/exportmeta",
 			"./internal/controller/configexport/stamp", "./internal/controller/configexport/trial"},
 		NeverUses: []NameBan{{"time", "Now|Since|Until", noClock}},
 	},
 	"internal/controller/configexport/stamp": {
-		Only: []string{"fmt", "strconv", "strings", "./api/v1", "k8s.io/api/core/v1"},
+		Only: []string{"fmt", "strconv", "strings", "./api/v1", "./internal/contract/exportmeta", "k8s.io/api/core/v1"},
 	},
 	"internal/controller/configexport/trial": {
 		Only: []string{"cmp", "crypto/sha256", "encoding/json", "errors", "fmt", "maps", "path",

@@ -5,10 +5,14 @@ import "slices"
 // sharedCode has the rules for the folders below pkg.
 var sharedCode = Rules{
 	"internal/document/...": {
-		May:   yaml,
-		Never: []Ban{{network, "it holds pure functions of values; its callers read the keys, and check the permissions"}},
+		May: yaml,
+		Never: []Ban{{
+			[]string{"net", "net/http/..."}, "it holds pure functions of values; its callers read the keys",
+		}},
 	},
-	"internal/document":                   {May: slices.Concat([]string{"github.com/santhosh-tekuri/jsonschema/..."}, goroutines)},
+	"internal/document": {
+		May: slices.Concat([]string{"github.com/santhosh-tekuri/jsonschema/..."}, goroutines),
+	},
 	"internal/document/filepatch":         {May: []string{"github.com/pelletier/go-toml/v2/unstable"}},
 	"internal/document/flatfile":          {May: []string{"github.com/magiconair/properties"}},
 	"internal/document/textfile":          {May: []string{"golang.org/x/text/encoding/..."}},
@@ -21,7 +25,8 @@ var sharedCode = Rules{
 	"internal/trust/diskkey": {Never: []Ban{{network, oneTransport}}},
 
 	"internal/contract/feature": {Never: []Ban{{project, "the store's lowest layer and the Go client link it"}}},
-	"internal/contract/input":   {Only: []string{"errors", "fmt"}}, // The store's deterministic layers link it.
+	"internal/contract/sizing":  {Only: []string{"errors", "fmt", "math", "strconv", "strings"}}, // Package plan links it.
+	"internal/contract/input":   {Only: []string{"errors", "fmt"}},                               // The store's deterministic layers link it.
 
 	"internal/system/httpserver":   {May: []string{"golang.org/x/sys/..."}},
 	"internal/system/metric":       {May: prometheus},

@@ -62,8 +62,8 @@ var testSupport = Rules{
 		Never: []Ban{{kubernetes, "the writer is an application like any other"}},
 	},
 	"test/measure/gray": {
-		May: []string{"std", "./internal/contract/admin", "./internal/controller/raftcluster/silence", "./internal/trust/pki", "./pkg/client",
-			"./test/e2e/history", "golang.org/x/sys/unix"},
+		May: []string{"std", "./internal/contract/admin", "./internal/controller/raftcluster/silence",
+			"./internal/trust/pki", "./pkg/client", "./test/e2e/history", "golang.org/x/sys/unix"},
 		Never: []Ban{{slices.Concat(consensus, badger, nodePackages), "a benchmark sees what a user sees"}},
 	},
 	"test/client/faulttable": {
@@ -101,8 +101,8 @@ var testSupport = Rules{
 		May: []string{"std", "./internal/contract/feature", "./pkg/config", "./pkg/raft", "./pkg/raft/badgerlog"},
 	},
 	"test/harness/widestore": {
-		May: []string{"std", "./internal/node/serving/httpapi", "./internal/node/serving/identity", "./pkg/access", "./pkg/config",
-			"./test/harness/...", "./test/harness/tier"},
+		May: []string{"std", "./internal/node/serving/httpapi", "./internal/node/serving/identity",
+			"./pkg/access", "./pkg/config", "./test/harness/..."},
 	},
 	"test/client": {
 		May:   []string{"std"},

@@ -29,9 +29,9 @@
 //	go test ./test/compat -short -record level10 -run 'Stores|Backups|Copies'
 //
 // Right after a release, add it to release.All and record it with its own programs. That replaces the
-// surface:
+// surface, which it reads from the release's source. So record before you move a package:
 //
-//	go test ./test/compat -short -record 0.13.0
+//	go test ./test/compat -short -record VERSION
 //
 // When the work on the next version begins, let the tests of upgrades start from the new release: set upgradeBase in
 // package release, and release and release_commit in test/e2e/kube.sh.

@@ -8,6 +8,6 @@
 // digest, because the image records no time, owner or path of the machine that builds it. push uses Docker's saved
 // logins and credential helpers. It adds the tag digest-HASH, and with --plain-http it accepts a registry without TLS.
 //
-// The Dockerfile describes the same image, and a test in test/e2e/dist compares the two. The Makefile and the scripts in
-// tools call this command.
+// The Dockerfile describes the same image, and a test in test/e2e/dist compares the two. The Makefile and the scripts
+// in tools call this command.
 package main

@@ -45,7 +45,7 @@ func NotePendingRollback(ctx context.Context, env *command.Env, c *client.Client
 // notePending prints the note for one channel. If a ConfigSet manages the written keys, it will revert the
 // write, so the note points to the ConfigSet's source instead of giving remedy.
 func notePending(env *command.Env, p command.Pending, remedy string) {
-	if env.WarnedOfConfigSet() {
+	if env.HasWarned(client.WarningManaged) {
 		remedy = "Make the change in git, or wherever the ConfigSet comes from."
 	}
 	env.Notef("the readers of channel %s don't have this change yet. %s", p.Channel, remedy)

@@ -57,6 +57,8 @@ type Warning struct {
 	// Line is 0 if it is unknown, or if the warning concerns the whole file.
 	Line int
 	Text string
+	// IsShrink is set if the file loses most of its fields.
+	IsShrink bool
 }
 
 // fieldWarning is a warning about one field. Its text completes a sentence that starts with the field.
@@ -430,9 +432,6 @@ func (c *Checker) checkKinds(m Document, stored, file document.Part) {
 	c.warn(m, []document.Part{file}, warnings)
 }
 
-// ShrinkRemedy ends the warning of checkWipe. It must suit every way to write, also a revert that removes the fields.
-const ShrinkRemedy = "check that its readers don't need the other fields"
-
 // checkWipe warns if a file loses at least two fields and most of them, as after a put that was meant as a patch. It
 // counts the fields instead of comparing their names, so that a moved or renamed section is no loss.
 func (c *Checker) checkWipe(m Document, stored, file document.Part) {
@@ -442,7 +441,9 @@ func (c *Checker) checkWipe(m Document, stored, file document.Part) {
 	// A file that is blank or doesn't parse has no fields either, but has a warning of its own.
 	hasOtherWarning := document.IsEmptyFile(file) || (after == 0 && document.HasFields(file))
 	if isWiped && !hasOtherWarning {
-		c.Warn(m, Warning{Key: file.Key,
-			Text: fmt.Sprintf("the file shrinks from %d fields to %d; %s", before, after, ShrinkRemedy)})
+		// The advice must suit every way to write, also a revert that removes the fields.
+		text := fmt.Sprintf("the file shrinks from %d fields to %d; check that its readers don't need the other fields",
+			before, after)
+		c.Warn(m, Warning{Key: file.Key, IsShrink: true, Text: text})
 	}
 }

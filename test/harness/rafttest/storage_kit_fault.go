@@ -5,8 +5,8 @@ import (
 )
 
 // faultTests cover a disk that restarts with an older log than the storage had acknowledged. The storage must
-// then report State.Faulty, with the end of the lost log as the watermark. The tests need a ForgetfulDisk, and
-// are skipped otherwise. k.append and commands take a term, a first index and a last index.
+// then report State.Faulty, with the end of the lost log as the watermark. The tests need a ForgetfulDisk.
+// k.append and commands take a term, a first index and a last index.
 var faultTests = []storageTest{
 	{"a log that ends before what was acknowledged is faulty up to there", func(k *storageKit) {
 		k.hard = raft.HardState{Term: 1}
@@ -122,7 +122,7 @@ func (k *storageKit) backUpLog() ForgetfulDisk {
 	k.t.Helper()
 	disk, ok := k.disk.(ForgetfulDisk)
 	if !ok {
-		k.t.Skip("this disk never forgets")
+		k.t.Fatalf("%T is no ForgetfulDisk", k.disk)
 	}
 	k.close()
 	k.must(disk.Keep(), "keep")

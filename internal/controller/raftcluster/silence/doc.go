@@ -6,5 +6,5 @@
 // watcher's [Report] and the pods. It fails open: without a leader, every pod returns to the Service.
 // [Exclusion.WantsRestoration] returns an excluded pod for a moment, in case the exclusion keeps it silent.
 //
-// The package imports nothing of Kubernetes. internal/controller/raftcluster labels the pods .
+// The package imports nothing of Kubernetes. Package raftcluster labels the pods.
 package silence

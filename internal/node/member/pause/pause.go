@@ -14,8 +14,8 @@ const (
 	// checkInterval is how often a running process reads its clocks.
 	checkInterval = 250 * time.Millisecond
 	// threshold is the gap between two readings from which the process counts as paused. A member that only lacks CPU
-	// has gaps of up to 4 s in the scenes of test/measure/gray, and must keep taking writes. The command line gives up after
-	// 10 s.
+	// has gaps of up to 4 s in the scenes of test/measure/gray, and must keep taking writes. The command line gives up
+	// after 10 s.
 	threshold = 8 * time.Second
 	// drainTime is how long a member needs after a pause to read the requests that have queued in its sockets.
 	drainTime = 5 * time.Second

@@ -17,7 +17,7 @@
 // needs that Admit checked. A handler must touch only the keys that its needs name, even though a view holds all
 // keys.
 //
-// What concerns rollouts and needs no Call is in package rollout, and in its readerdoc, pending and withdrawn.
+// What concerns rollouts and needs no Call is in the packages rollout, readerdoc, pending and withdrawn.
 //
 // The files:
 //

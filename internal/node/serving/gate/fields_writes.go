@@ -8,6 +8,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -22,11 +23,15 @@ func (w fieldWarning) String() string {
 
 // addHeaders adds a Conclave-Warning for each warning that the response lacks.
 func (f *fieldCheck) addHeaders(ctx context.Context) {
+	const shrunk = string(client.WarningShrunk)
 	header := f.call.request.ReplyHeader
 	for _, warning := range f.run(ctx) {
 		line := problem.ASCIILine(warning.String())
 		if header != nil && !slices.Contains(header["Conclave-Warning"], line) {
 			header.Add("Conclave-Warning", line)
+		}
+		if header != nil && warning.IsShrink && !slices.Contains(header["Conclave-Warning-Code"], shrunk) {
+			header.Add("Conclave-Warning-Code", shrunk)
 		}
 	}
 }

@@ -122,6 +122,9 @@ func TestAWriteUnderAConfigSetNamesTheOwner(t *testing.T) {
 		if got.status >= 300 || !strings.Contains(warning, c.want) || (c.want == "" && warning != "") {
 			t.Errorf("%s: got %d %s with the warning %q, want %q", name, got.status, got.body, warning, c.want)
 		}
+		if code := got.header.Get("Conclave-Warning-Code"); (code == "managed") != (c.want != "") {
+			t.Errorf("%s: Conclave-Warning-Code = %q, want managed exactly with the warning", name, code)
+		}
 	}
 }
 

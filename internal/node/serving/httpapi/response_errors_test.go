@@ -21,3 +21,15 @@ func TestAFailedConditionNamesBothRevisionsAndTheRemedy(t *testing.T) {
 		}
 	}
 }
+
+func TestRemedyHeaderRepeatsOnlyGeneralAdvice(t *testing.T) {
+	a := newAPI(t, nil)
+	missing := a.do(getOf("/v1/kv/pay/a"))
+	advice := missing.header.Get("Conclave-Remedy")
+	if detail := missing.problem(t).Detail; advice == "" || !strings.HasSuffix(detail, ". "+advice) {
+		t.Errorf("Conclave-Remedy = %q, want the last sentence of %q", advice, detail)
+	}
+	if got := a.do(getOf("/v1/kv/pay/a?revision=x")).header.Get("Conclave-Remedy"); got != "" {
+		t.Errorf("Conclave-Remedy of a malformed request = %q, want none", got)
+	}
+}

@@ -9,7 +9,7 @@ import (
 // maxWriteHeaderBytes limits the headers that the handler of a write sets. By default, nginx turns a response with
 // over 4 KiB of headers into a 502, although the write was applied. The rest is for the status line, Date, and the
 // headers of an error.
-const maxWriteHeaderBytes = 4<<10 - 384
+const maxWriteHeaderBytes = 4<<10 - 576
 
 // warningLimiter drops the warnings that don't fit, just before the headers are sent.
 type warningLimiter struct{ http.ResponseWriter }

@@ -74,3 +74,16 @@ func TestSchemaCheckHidesNamesOfSensitiveKeys(t *testing.T) {
 		t.Errorf("check of a sensitive key = %s, want the pointer /*", got.body)
 	}
 }
+
+// A client that was generated from a released OpenAPI document may refuse an unknown field.
+func TestFindingHasKeywordOnlyOnRequest(t *testing.T) {
+	a := withReadOnlyApp(t)
+	for prefer, want := range map[string]string{"Prefer: keywords": "minimum", "Prefer: other": ""} {
+		check := schemaCheckOf(thenOps(putOp("app/a.yaml", "application/yaml", "pool: 0")))
+		check.header = append(check.header, prefer)
+		got := decoded[sdk.CheckResult](t, a.app(check)).Findings
+		if len(got) != 1 || got[0].Keyword != want {
+			t.Errorf("%s: got the findings %#v, want one with the keyword %q", prefer, got, want)
+		}
+	}
+}

@@ -73,7 +73,8 @@ func TestThePageOfTheAPITellsEveryError(t *testing.T) {
 		if k.Retryable {
 			retryable = "yes"
 		}
-		want = append(want, fmt.Sprintf("| %d | `%s` | %s | %s | %s |", k.Status, code, outcome, retryable, remedy.ByCode[k.Code]))
+		want = append(want,
+			fmt.Sprintf("| %d | `%s` | %s | %s | %s |", k.Status, code, outcome, retryable, remedy.ByCode[k.Code]))
 	}
 	sameRows(t, "docs/reference/errors.md", "## Errors", want)
 }

@@ -76,7 +76,9 @@ func TestCheckResultNeedsKnownCheckAndBegunStep(t *testing.T) {
 		a.do(checkResultOf(action, id-1, 1, "smoke")).wantProblem(t, 409, "channel_state")
 		a.do(checkResultOf(action, id, 1, "smoke")).want(t, 200, "-")
 	}
-	want := []rollout.CheckResult{{Start: id, Step: 1, Check: "smoke", Pending: true}, {Start: id, Step: 1, Check: "smoke"}}
+	want := []rollout.CheckResult{
+		{Start: id, Step: 1, Check: "smoke", Pending: true}, {Start: id, Step: 1, Check: "smoke"},
+	}
 	if !slices.Equal(leader.results, want) {
 		t.Errorf("the leader got the results %+v, want %+v", leader.results, want)
 	}

@@ -470,6 +470,10 @@ spec:
                       spec.retries limits.
                     format: int32
                     type: integer
+                  skippedImporter:
+                    description: skippedImporter names one importer without whose
+                      verdict the rollout has completed.
+                    type: string
                   stable:
                     description: stable is the release of all readers that don't get
                       the candidate.

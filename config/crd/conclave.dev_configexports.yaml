@@ -348,6 +348,22 @@ spec:
                 description: adoptsCopy is set if a new export keeps the copy that
                   it found, as after a restore, until digest is set.
                 type: boolean
+              advice:
+                description: advice has the sentences that a ConfigSet's verdict quotes.
+                properties:
+                  manualUpdate:
+                    description: manualUpdate names the first workload that tests
+                      no change, because Kubernetes doesn't replace its pods.
+                    type: string
+                  rejection:
+                    description: rejection says why the export rejected status.rollout.release,
+                      and how to see the failed pod's log.
+                    type: string
+                  stuckPod:
+                    description: stuckPod names the first old pod that blocks the
+                      update of a StatefulSet.
+                    type: string
+                type: object
               awaitsRelease:
                 description: |-
                   awaitsRelease is set while the channel's stable release lacks the keys of spec.copyOf, or is

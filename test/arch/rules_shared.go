@@ -25,8 +25,9 @@ var sharedCode = Rules{
 	"internal/trust/diskkey": {Never: []Ban{{network, oneTransport}}},
 
 	"internal/contract/feature": {Never: []Ban{{project, "the store's lowest layer and the Go client link it"}}},
-	"internal/contract/sizing":  {Only: []string{"errors", "fmt", "math", "strconv", "strings"}}, // Package plan links it.
-	"internal/contract/input":   {Only: []string{"errors", "fmt"}},                               // The store's deterministic layers link it.
+	// The store's deterministic layers link input, and package plan links sizing.
+	"internal/contract/input":  {Only: []string{"errors", "fmt"}},
+	"internal/contract/sizing": {Only: []string{"errors", "fmt", "math", "strconv", "strings"}},
 
 	"internal/system/httpserver":   {May: []string{"golang.org/x/sys/..."}},
 	"internal/system/metric":       {May: prometheus},

@@ -12,7 +12,7 @@ The fields of `conclave.dev/v1`, generated from `api/v1` by `make generate`: [Ra
   "ConfigSetStatus" (list "observedClusterID" "appliedDigest" "observedDigest" "firstDigest" "deliveredDigest" "schemaDigests")
   "ConfigChannelStatus" (list "caughtUpClusterID" "digest" "stableDigests" "awaited" "outageRetries")
   "ChannelRollout" (list "digest" "guarded" "overrides" "scheduledRetries")
-  "ConfigExportStatus" (list "digest" "previousDigest" "changes" "filledOverlays" "sources" "sourceHash" "templateHash" "pairedPodSpecs" "untried" "advice")
+  "ConfigExportStatus" (list "digest" "previousDigest" "changes" "filledOverlays" "sources" "sourceHash" "templateHash" "pairedPodSpecs" "untried")
   "ExportRolloutStatus" (list "digest" "rejectedSetup" "setupChanged" "failingTime" "rescueFailed" "setAside"
     "startSeconds" "excused" "retries" "sharedTime" "progress" "failureTime" "returnTime" "noTrial" "habits" "pods"
     "shortages" "stableHash" "ownTrial")

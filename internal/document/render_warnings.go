@@ -45,7 +45,7 @@ type Warning struct {
 	// Key is the first affected key, and MoreKeys counts the others.
 	Key      string
 	MoreKeys int
-	// Line is the place in Key, or 0 if the warning concerns the whole key.
+	// Line is the line number in Key, or 0 if the warning concerns the whole key.
 	Line int
 	// Cause completes a sentence that starts with the key.
 	Cause string

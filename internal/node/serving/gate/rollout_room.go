@@ -135,7 +135,7 @@ type ShortfallError struct {
 	refusal error
 }
 
-// Error returns the refusal with the figures. The operator of 0.13.0 parses them.
+// Error returns the message with the byte counts. The operator of 0.13.0 parses them.
 func (e *ShortfallError) Error() string {
 	return fmt.Sprintf("%v; the release needs %d more bytes, and deleting the operator's unused releases would free %d",
 		e.refusal, e.MissingBytes, e.UnusedBytes)

@@ -278,7 +278,7 @@ func (p *problemBody) addRemedy(header http.Header, k *problem.Kind, err error) 
 	}
 }
 
-// setShortfallHeader says by how much a rollout's release exceeds a quota, if err has those figures.
+// setShortfallHeader says by how much a rollout's release exceeds a quota, if err has the byte counts.
 func setShortfallHeader(header http.Header, err error) {
 	if s, ok := errors.AsType[*gate.ShortfallError](err); ok {
 		header.Set("Conclave-Shortfall", fmt.Sprintf("missing=%d, unused=%d", s.MissingBytes, s.UnusedBytes))

@@ -375,6 +375,10 @@ public final class ConfigReader {
         if (waitSeconds > 0) { // Unlike the parameter wait, this is no error if a proxy removes If-None-Match.
             request.header("Prefer", "wait=" + waitSeconds);
         }
+        if (!env("CONCLAVE_OPTIONAL").isEmpty()) { // the overlays and files that may be absent
+            request.header("Conclave-Optional",
+                URLEncoder.encode(env("CONCLAVE_OPTIONAL"), UTF_8).replace("%2C", ",").replace('+', ' '));
+        }
         var tokenFile = env("CONCLAVE_CLIENT_TOKEN_FILE");
         if (!tokenFile.isEmpty()) { // The kubelet rotates the token, so read it for each request.
             var token = readFile(tokenFile).replace("\uFEFF", "").strip().split("\n")[0].strip();

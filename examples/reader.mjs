@@ -309,7 +309,10 @@ export class ConfigReader {
     if (wait) { // Unlike the parameter wait, this is no error if a proxy removes If-None-Match.
       headers.Prefer = `wait=${wait}`;
     }
-    const { CONCLAVE_CLIENT_TOKEN_FILE, CONCLAVE_CA } = process.env;
+    const { CONCLAVE_CLIENT_TOKEN_FILE, CONCLAVE_CA, CONCLAVE_OPTIONAL } = process.env;
+    if (CONCLAVE_OPTIONAL) { // the overlays and files that may be absent
+      headers['Conclave-Optional'] = encodeURI(CONCLAVE_OPTIONAL).replaceAll('%20', ' ');
+    }
     if (CONCLAVE_CLIENT_TOKEN_FILE) { // The kubelet rotates the token and the CA, so read them for each request.
       headers.Authorization = `Bearer ${await readToken(CONCLAVE_CLIENT_TOKEN_FILE)}`;
     }

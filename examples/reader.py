@@ -299,6 +299,8 @@ class ConfigReader:
             headers["Cache-Control"] = "stale-if-error=86400"
         if wait:  # Unlike the parameter wait, this is no error if a proxy removes If-None-Match.
             headers["Prefer"] = f"wait={wait}"
+        if os.environ.get("CONCLAVE_OPTIONAL"):  # the overlays and files that may be absent
+            headers["Conclave-Optional"] = quote(os.environ["CONCLAVE_OPTIONAL"], safe="/,* ")
         token_file = os.environ.get("CONCLAVE_CLIENT_TOKEN_FILE")
         if token_file:  # The kubelet rotates the token, so read it for each request.
             headers["Authorization"] = "Bearer " + _read_token(token_file)

@@ -223,7 +223,8 @@ type ExportSource struct {
 	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || self.endsWith('/')",message="must end in /, such as db/, or be empty"
 	Prefix string `json:"prefix"`
 
-	// overlays are prefixes to merge over prefix. Later ones win. Each must have a key.
+	// overlays are prefixes to merge over prefix. Later ones win. Each must have a key,
+	// unless it is optional.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=8
@@ -232,6 +233,14 @@ type ExportSource struct {
 	Overlays []string `json:"overlays,omitempty"`
 
 	SourceFiles `json:",inline"`
+
+	// optional lists the overlays and keys that may be absent, spelled as in those fields.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=512
+	Optional []string `json:"optional,omitempty"`
 
 	// release names a release to read instead of the current keys.
 	// +optional
@@ -249,7 +258,7 @@ type ExportSource struct {
 // SourceFiles selects the files that an export merges.
 type SourceFiles struct {
 	// keys are files, relative to each layer, whose content is exported. Later ones
-	// win. Each must exist in some layer.
+	// win. Each must exist in some layer, unless it is optional.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
@@ -331,12 +340,12 @@ type ConfigExportStatus struct {
 	// +optional
 	Changes int64 `json:"changes,omitempty"`
 
-	// filledOverlays lists the overlays that had keys. Emptying one stops the export.
+	// filledOverlays is no longer set.
 	// +optional
 	// +listType=atomic
 	FilledOverlays []string `json:"filledOverlays,omitempty"`
 
-	// sources lists the stored keys that source.keys found. Deleting one stops the export.
+	// sources is no longer set.
 	// +optional
 	// +listType=atomic
 	Sources []string `json:"sources,omitempty"`

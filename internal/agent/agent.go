@@ -26,9 +26,8 @@ var ErrUnavailable = errors.New("the store is unavailable and there is no usable
 
 // Agent delivers one rendered document, and keeps it up to date. Call Run only once.
 type Agent struct {
-	// CheckLayers, if set before Run, may refuse the first document because a layer is mistyped. It gets the number
-	// of keys that the document has from each layer.
-	CheckLayers func(ctx context.Context, counts []int) error
+	// CheckPrefixes, if set before Run, may refuse the first document because a prefix selects more than the user meant.
+	CheckPrefixes func(context.Context) error
 
 	options Options
 	log     *slog.Logger
@@ -66,10 +65,8 @@ type Agent struct {
 	currentContent, startedWith *content
 	// currentDocument is the document from which currentContent was made.
 	currentDocument receivedDocument
-	// lastLayers records which of --prefix and the --overlay flags had keys in the last accepted document, so
-	// that the agent can reject a document after their accidental deletion. A rollout's candidate doesn't count,
-	// because it may be withdrawn. Before the first document, the newest saved copy counts.
-	lastLayers layerSummary
+	// hasCopy is set if the agent has found a saved copy at its start.
+	hasCopy bool
 	// pendingDocument is the newest document, until it is applied and saved.
 	pendingDocument receivedDocument
 	// settleDeadline is the latest time at which --settle stops waiting. It is zero outside a burst of changes.

@@ -31,12 +31,12 @@ type receivedDocument struct {
 // passed, and before the program can see the document. If it were called later, a crash could leave the copy
 // older than the delivered file, and the next run would undo the change.
 func (a *Agent) apply(ctx context.Context, document receivedDocument, save func()) error {
-	next, err := a.toContent(document)
+	next, err := a.toContent(document.Copy)
 	// Only a first start checks the flags. With a copy or an earlier document, they have proved right, and a
 	// candidate must not be rejected for them.
-	isFirstStart := a.currentContent == nil && a.lastLayers.prefixes == nil
-	if err == nil && isFirstStart && document.origin == fromStore && !document.candidate && a.CheckLayers != nil {
-		err = a.CheckLayers(ctx, document.Keys)
+	isFirstStart := a.currentContent == nil && !a.hasCopy
+	if err == nil && isFirstStart && document.origin == fromStore && !document.candidate && a.CheckPrefixes != nil {
+		err = a.CheckPrefixes(ctx)
 	}
 	changed := false
 	if err == nil {
@@ -63,11 +63,6 @@ func (a *Agent) apply(ctx context.Context, document receivedDocument, save func(
 	a.tracker.Use(document.verdictDocument())
 	a.currentContent = next
 	a.currentDocument = document
-	// toContent rejects a document in which an overlay or file of lastLayers is gone. A candidate may be
-	// withdrawn, so later documents need not keep the overlays and files that it added.
-	if !document.candidate {
-		a.lastLayers = layersOf(document.Copy)
-	}
 	a.status.report("destination", nil)
 	a.status.update(func() {
 		a.status.From = document.origin

@@ -17,11 +17,8 @@ import (
 // awaitFirst applies the first document: the store's, or a copy after Options.Wait. It returns an error if
 // neither is usable by then, or if the store has denied access. It returns nil if ctx ends first.
 func (a *Agent) awaitFirst(ctx context.Context, results <-chan readResult) error {
-	// The agent rejects a document whose overlay has lost all its keys since the previous document. Treat the
-	// newest copy as that previous document, so that a loss while the agent was down is noticed too.
-	if saved, _ := a.copies.load(); len(saved) > 0 {
-		a.lastLayers = layersOf(saved[0].Copy)
-	}
+	saved, _ := a.copies.load()
+	a.hasCopy = len(saved) > 0
 	deadline := time.After(a.options.Wait)
 	// failure is why the last attempt gave no usable document. It is returned only at the deadline.
 	var failure error
@@ -103,8 +100,6 @@ func (a *Agent) applyCopy(ctx context.Context) bool {
 		a.log.Warn("ignoring a copy", "error", err)
 	}
 	for _, loaded := range saved {
-		// Compare the copy with itself, so that it isn't rejected for lacking a layer of a newer copy.
-		a.lastLayers = layersOf(loaded.Copy)
 		// apply calls the function just before the document takes effect. A failed save only shows in the
 		// status.
 		err := a.apply(ctx, loaded.receivedDocument, func() {

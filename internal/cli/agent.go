@@ -28,8 +28,8 @@ its rejection or the program's crash withdraws a rollout. With --copy too, it re
 on the stable release, so that a rollout can give it the fix first.
 
 The exit status is the program's. If the agent has no document after --wait, the status is
-75 (store unavailable), 7 (access denied), 3 (no such release or key), 2 (mistyped --prefix or
---overlay) or 1 (document rejected).`
+75 (store unavailable), 7 (access denied), 3 (no such release, layer or key), 2 (--prefix or
+--overlay lacks its slash) or 1 (document rejected).`
 
 func agentCommand(env *command.Env) *cobra.Command {
 	var opts agent.Options
@@ -94,7 +94,7 @@ func agentCommand(env *command.Env) *cobra.Command {
 	command.CompleteFlag(cmd, "consistency",
 		cobra.FixedCompletions([]string{"linear", "local"}, cobra.ShellCompDirectiveNoFileComp))
 	collectDocumentFlags = documentFlags(env, cmd, &opts.Render)
-	command.GroupFlags(cmd, "Document", "prefix", "overlay", "key", "profile",
+	command.GroupFlags(cmd, "Document", "prefix", "overlay", "key", "optional", "profile",
 		"release", "format", "names", "separator", "template")
 	command.GroupFlags(cmd, "Destination", "to", "to-dir", "mode", "once")
 	command.GroupFlags(cmd, "Change", "check", "on-change", "pid-file", "show-output", "settle", "spread", "grace")
@@ -161,10 +161,8 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 	defer signal.Stop(signals)
 	// The agent handles signals itself. Main's handler would exit before the program has had its grace period.
 	signal.Stop(env.Interrupts)
-	if opts.Render.Channel == "" || opts.Render.Prefix != "" { // Otherwise the channel chooses the layers.
-		a.CheckLayers = func(ctx context.Context, counts []int) error {
-			return env.CheckLayers(ctx, c, opts.Namespace, opts.Render, counts)
-		}
+	a.CheckPrefixes = func(ctx context.Context) error {
+		return env.CheckRenderPrefixes(ctx, c, opts.Namespace, opts.Render)
 	}
 	code, err := a.Run(ctx, c, signals)
 	if err != nil {

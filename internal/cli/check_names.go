@@ -182,14 +182,16 @@ func (n nameCheck) checkConsumer(c exchange.Consumer) error {
 		return err
 	}
 	folders := foldersOf(c)
+	isOptional := func(name string) bool { return slices.Contains(c.Optional, name) }
+	files := slices.DeleteFunc(slices.Clone(c.Files), isOptional)
 	if c.Channel != "" && c.Prefix == "" && len(c.Layers) == 0 {
-		return n.checkFiles("spec.source.keys", c.Namespace, n.in(c.Namespace).channels[c.Channel], c.Files)
+		return n.checkFiles("spec.source.keys", c.Namespace, n.in(c.Namespace).channels[c.Channel], files)
 	}
-	for i, folder := range folders {
-		mayBeEmpty := i == 0 && len(c.Files) > 0 // The overlays may have all the files.
-		if !mayBeEmpty && n.lacks(c.Namespace, folder) {
+	for _, folder := range folders {
+		isChannelLayer := slices.Contains(n.in(c.Namespace).layers[c.Channel], folder) // The channel's check covers it.
+		if !isOptional(folder) && !isChannelLayer && n.lacks(c.Namespace, folder) {
 			return fmt.Errorf("spec.source names the folder %q, which has no keys; correct it, or add a file", folder)
 		}
 	}
-	return n.checkFiles("spec.source.keys", c.Namespace, folders, c.Files)
+	return n.checkFiles("spec.source.keys", c.Namespace, folders, files)
 }

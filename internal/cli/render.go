@@ -42,17 +42,17 @@ With --key, the document is that file: as stored if one layer has it, and otherw
 field by field. JSON, YAML, TOML, properties and dotenv files merge, and convert to each
 other and to variables. --format tree prints a tar archive with one file per key.
 
-The command fails if --prefix has no keys. An overlay may be empty, unless its name looks
-like a typo of a folder beside it. If the format can't represent a value, the command fails
-and names the key. --output json or yaml wraps the document in an object with its media
-type and ETag.`
+The command fails if --prefix or an --overlay has no keys, or if no layer has a --key.
+Mark an overlay or file that may be absent with --optional. If the format can't represent
+a value, the command fails and names the key. --output json or yaml wraps the document in
+an object with its media type and ETag.`
 
 type renderOptions struct {
 	client.RenderOptions
 	namespace string
 	schema    string
 	explain   bool
-	// collect copies --overlay and --key into RenderOptions. Call it after the flags are parsed.
+	// collect copies the repeatable flags into RenderOptions. Call it after the flags are parsed.
 	collect func()
 }
 
@@ -153,7 +153,7 @@ func printDocument(
 	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions,
 ) error {
 	document, err := c.Render(ctx, namespace, o)
-	if err := checkLayers(ctx, env, c, namespace, o, document, err); err != nil {
+	if err := checkPrefixes(ctx, env, c, namespace, o, document, err); err != nil {
 		return err
 	}
 	warnIfStale(env, o.ReadOptions)
@@ -182,7 +182,7 @@ func explainDocument(
 	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions,
 ) error {
 	fields, err := c.Explain(ctx, namespace, o)
-	if err := checkLayers(ctx, env, c, namespace, o, nil, err); err != nil {
+	if err := checkPrefixes(ctx, env, c, namespace, o, nil, err); err != nil {
 		return err
 	}
 	warnIfStale(env, o.ReadOptions)
@@ -202,9 +202,9 @@ func explainDocument(
 	})
 }
 
-// checkLayers returns the error for a mistyped --prefix or --overlay, or else renderErr. Such a mistake may be the
-// cause of a conflict. d is the render's document, or nil.
-func checkLayers(
+// checkPrefixes returns the error for a --prefix or --overlay that matches a neighbour, or else renderErr. Such a
+// mistake may be the cause of a conflict. d is the render's document, or nil.
+func checkPrefixes(
 	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions,
 	d *client.Document, renderErr error,
 ) error {
@@ -212,9 +212,8 @@ func checkLayers(
 	if channelChoosesLayers || (renderErr != nil && !errors.Is(renderErr, client.CodeRenderConflict)) {
 		return renderErr
 	}
-	var counts []int
 	if d != nil {
-		o, counts = o.Pin(d), d.Keys
+		o = o.Pin(d)
 	}
-	return cmp.Or(env.CheckLayers(ctx, c, namespace, o, counts), renderErr)
+	return cmp.Or(env.CheckRenderPrefixes(ctx, c, namespace, o), renderErr)
 }

@@ -135,11 +135,18 @@ type Coverage struct {
 	Sources []string
 }
 
+// These complete the warnings of Coverage.
+const (
+	matchesNoKey = "matches no key"
+	lacksFiles   = "has none of the requested files"
+	inNoLayer    = "is in no layer"
+)
+
 // Warnings names each layer and file that adds nothing to the render.
 func (c Coverage) Warnings() (lines []string) {
-	lack := "matches no key"
+	lack := matchesNoKey
 	if len(c.Files) > 0 {
-		lack = "has none of the requested files"
+		lack = lacksFiles
 	}
 	for i, layer := range append([]string{c.Prefix}, c.Overlays...) {
 		isEmpty := i < len(c.Counts) && c.Counts[i] == 0
@@ -147,7 +154,7 @@ func (c Coverage) Warnings() (lines []string) {
 		case i == 0 && isEmpty:
 			lines = append(lines, fmt.Sprintf("prefix %s %s; check its spelling and the namespace", quoteKey(layer), lack))
 		case isEmpty:
-			lines = append(lines, fmt.Sprintf("overlay %s %s; %s", quoteKey(layer), lack, spellingRemedy("overlay", layer)))
+			lines = append(lines, fmt.Sprintf("overlay %s %s; %s", quoteKey(layer), lack, SpellingRemedy("overlay", layer)))
 		case i > 0 && strings.TrimSuffix(layer, "/") == strings.TrimSuffix(c.Prefix, "/"):
 			lines = append(lines, fmt.Sprintf("overlay %s is the base itself; name another prefix, or remove it",
 				quoteKey(layer)))
@@ -155,7 +162,7 @@ func (c Coverage) Warnings() (lines []string) {
 	}
 	for _, file := range c.Files {
 		if !c.found(file) {
-			lines = append(lines, fmt.Sprintf("key %s is in no layer; %s", quoteKey(file), spellingRemedy("key", file)))
+			lines = append(lines, fmt.Sprintf("key %s %s; %s", quoteKey(file), inNoLayer, SpellingRemedy("key", file)))
 		}
 	}
 	return lines
@@ -168,7 +175,19 @@ func (c Coverage) found(file string) bool {
 	})
 }
 
-func spellingRemedy(parameter, value string) string {
+// IsAbsenceWarning reports whether a warning is the one that Coverage.Warnings gives for a layer or file that adds
+// nothing.
+func IsAbsenceWarning(warning, name string) bool {
+	kind, rest, _ := strings.Cut(warning, " "+quoteKey(name)+" ")
+	if kind == "key" {
+		return strings.HasPrefix(rest, inNoLayer)
+	}
+	isLayer := kind == "prefix" || kind == "overlay"
+	return isLayer && (strings.HasPrefix(rest, matchesNoKey) || strings.HasPrefix(rest, lacksFiles))
+}
+
+// SpellingRemedy returns the advice for a value of the parameter overlay or key that matches nothing.
+func SpellingRemedy(parameter, value string) string {
 	if strings.Contains(value, ",") {
 		return "a comma doesn't separate names, so repeat " + parameter + " for each"
 	}

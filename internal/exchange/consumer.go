@@ -3,6 +3,7 @@ package exchange
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -22,6 +23,8 @@ type Consumer struct {
 	Files []string
 	// MayLackKeys is set if an export's source needn't match the current keys: it is a copy, a fallback or a release.
 	MayLackKeys bool
+	// Optional has the layers and files of an export that may be absent.
+	Optional []string
 	// IsEnvironment is set if the operator creates the resource for a ConfigSet. Its layers may then be empty.
 	IsEnvironment bool
 	// Err is the first mistake in the manifest.
@@ -40,10 +43,9 @@ func readConsumer(o *kubeObject) Consumer {
 		Namespace, Prefix, After string
 		Layers                   []string
 		CopyOf                   string `yaml:"copyOf"`
-		Fallback                 bool
 		Source                   struct {
 			Namespace, Prefix, Channel, Release string
-			Overlays, Keys                      []string
+			Overlays, Keys, Optional            []string
 		}
 	}
 	consumer := Consumer{Kind: o.Kind, Name: cmp.Or(o.Metadata.Name, o.Metadata.GenerateName), Err: o.checkResource()}
@@ -54,7 +56,8 @@ func readConsumer(o *kubeObject) Consumer {
 	consumer.Prefix = cmp.Or(spec.Prefix, spec.Source.Prefix)
 	consumer.Channel = cmp.Or(spec.After, spec.Source.Channel)
 	consumer.Files = spec.Source.Keys
-	consumer.MayLackKeys = spec.CopyOf != "" || spec.Fallback || spec.Source.Release != ""
+	consumer.MayLackKeys = spec.CopyOf != "" || spec.Source.Release != "" || slices.Contains(spec.Source.Optional, "*")
+	consumer.Optional = spec.Source.Optional
 	layers := spec.Layers
 	if len(spec.Source.Overlays) > 0 {
 		layers = append([]string{spec.Source.Prefix}, spec.Source.Overlays...)

@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/exchange"
-	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -22,9 +19,6 @@ import (
 // a neighbour. A prefix that names neither a folder nor a key, such as "APP_", is meant to match parts of names.
 //
 // A check is skipped if the caller may not list the keys that it needs.
-
-// siblingsMax limits the folders that are compared with an overlay's name.
-const siblingsMax = 1000
 
 // CheckJoinedPrefix refuses a prefix that would be glued to the names of a source, as "app" gives appbase/db.yaml. A
 // prefix that ends in any separator, such as APP_, is meant that way.
@@ -130,79 +124,20 @@ func (env *Env) WarnOfNeighbour(ctx context.Context, c *client.Client, namespace
 	}
 }
 
-// CheckLayers refuses a render if its base has no keys, or if a layer matches a neighbour or is misspelled. counts has
-// the number of keys that the render found in each layer, or is nil. A failed listing refuses nothing, so that a
-// document which a node has served stays usable without a quorum.
-func (env *Env) CheckLayers(
-	ctx context.Context, c *client.Client, namespace string, o client.RenderOptions, counts []int,
+// CheckRenderPrefixes returns a NeighbourError if a render's prefix or overlay matches a neighbour. A failed listing
+// refuses nothing, so that a document which a node has served stays usable without a quorum.
+func (env *Env) CheckRenderPrefixes(
+	ctx context.Context, c *client.Client, namespace string, o client.RenderOptions,
 ) error {
+	if len(o.Keys.Names()) > 0 {
+		return nil // A render of files takes each layer for a folder.
+	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	namesFiles := len(o.Keys.Names()) > 0
-	for i, layer := range append([]string{o.Prefix}, o.Overlays.Prefixes()...) {
-		if !namesFiles {
-			if err := env.CheckPrefix(ctx, c, namespace, layer, o.ReadOptions); errors.Is(err, ErrUsage) {
-				return err
-			}
-		}
-		isCounted := i < len(counts)
-		isEmpty := isCounted && counts[i] == 0
-		if !isCounted || (isEmpty && namesFiles) { // With --key, the count covers only the named files.
-			hasKeys, err := env.HasKeys(ctx, c, namespace, layer, o.ReadOptions)
-			isEmpty = err == nil && !hasKeys
-		}
-		if isEmpty && i == 0 {
-			return fmt.Errorf("keys with the prefix %q were %w; check the namespace, and list its keys with: %s list %s",
-				layer, client.ErrNotFound, env.ProgramName(), ShellWord(namespace))
-		}
-		if !isEmpty {
-			continue
-		}
-		if err := env.CheckSpelling(ctx, c, namespace, layer); err != nil {
+	for _, layer := range append([]string{o.Prefix}, o.Overlays.Prefixes()...) {
+		if err := env.CheckPrefix(ctx, c, namespace, layer, o.ReadOptions); errors.Is(err, ErrUsage) {
 			return err
 		}
 	}
 	return nil
-}
-
-// CheckSpelling refuses a layer without keys if a folder beside it has nearly its name. Any other layer may be empty,
-// because an environment needn't override anything. So may a layer whose keys history shows: its name is right, and
-// its readers must be able to restart.
-func (env *Env) CheckSpelling(ctx context.Context, c *client.Client, namespace, layer string) error {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	meant := env.similarFolder(ctx, c, namespace, strings.TrimSuffix(layer, "/"))
-	read := access.Need{Right: access.Read, Namespace: namespace, Name: layer, Prefix: true}
-	if meant == "" || !env.MayProbe(ctx, c, read) {
-		return nil
-	}
-	for query := (client.ActivityOptions{Namespace: namespace, Prefix: layer, Limit: 1}); ; {
-		page, err := c.Activity(ctx, query)
-		if err != nil || len(page.Revisions) > 0 {
-			return nil
-		}
-		if page.Next == 0 {
-			return UsageErrorf("layer %q has no keys, but %q has; correct the name, or write a key under it first", layer, meant)
-		}
-		query.Before = page.Next
-	}
-}
-
-// similarFolder returns the folder that a missing folder's name is a typo of, or "". name has no final slash. If its
-// parent is missing too, the typo may be in the parent's name.
-func (env *Env) similarFolder(ctx context.Context, c *client.Client, namespace, name string) string {
-	parent, last := path.Split(name)
-	page, err := env.probeList(ctx, c, namespace, client.ListOptions{Prefix: parent, Delimiter: "/", Limit: siblingsMax})
-	if err != nil || slices.Contains(page.Prefixes, name+"/") {
-		return ""
-	}
-	if len(page.Prefixes)+len(page.Entries) == 0 && parent != "" {
-		return env.similarFolder(ctx, c, namespace, strings.TrimSuffix(parent, "/"))
-	}
-	for _, folder := range page.Prefixes {
-		if remedy.IsTypo(last, strings.TrimSuffix(folder[len(parent):], "/")) {
-			return folder
-		}
-	}
-	return ""
 }

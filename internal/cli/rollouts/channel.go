@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -139,8 +138,10 @@ func runChannelSet(ctx context.Context, env *command.Env, opts *channelSetOption
 	if err != nil {
 		return err
 	}
-	if err := opts.checkFolders(ctx, env, c, old.Policy); err != nil {
-		return err
+	if opts.prefix != old.Policy.Prefix {
+		if err := env.CheckPrefix(ctx, c, opts.namespace, opts.prefix, client.ReadOptions{}); err != nil {
+			return err
+		}
 	}
 	policy := opts.applyFlags(env, old.Policy, int(tolerance))
 	ifUnchanged := client.ChannelWriteOptions{IfRevision: old.Revision}
@@ -153,24 +154,6 @@ func runChannelSet(ctx context.Context, env *command.Env, opts *channelSetOption
 		opts.warnOfStableLayers(ctx, env, c, channel)
 	}
 	return env.ShowWrite(channel, channel.Revision)
-}
-
-// checkFolders refuses a mistyped --prefix or --layer. It accepts those that the channel already has.
-func (o *channelSetOptions) checkFolders(
-	ctx context.Context, env *command.Env, c *client.Client, old client.ChannelPolicy,
-) error {
-	for _, layer := range o.layers {
-		if slices.Contains(old.Layers, layer) {
-			continue
-		}
-		if err := env.CheckSpelling(ctx, c, o.namespace, layer); err != nil {
-			return err
-		}
-	}
-	if o.prefix == old.Prefix {
-		return nil
-	}
-	return env.CheckPrefix(ctx, c, o.namespace, o.prefix, client.ReadOptions{})
 }
 
 // applyFlags returns p with the values of the flags that the user passed.

@@ -58,6 +58,7 @@ func (p *prediction) readImport(ctx context.Context, entry Import) ([]File, erro
 	defer cancel()
 	var sensitive client.Sensitive
 	options := client.RenderOptions{Channel: entry.Channel, Format: client.FormatTree, Keys: client.Keys(entry.Keys...)}
+	options.Optional = client.Optional(client.AnyName) // The finding below names a missing file.
 	rendered, err := p.store.client.Render(client.WithSensitive(ctx, &sensitive), entry.Namespace, options)
 	if err != nil {
 		return nil, p.reportRefusal(entry, err)

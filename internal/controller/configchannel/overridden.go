@@ -201,6 +201,7 @@ func (r *reconciler) lastEntry(
 // renderJSON returns a merged file as JSON, or nil if the file is missing.
 func renderJSON(ctx context.Context, s *configsync.Store, options store.RenderOptions) ([]byte, error) {
 	options.Format = store.FormatJSON
+	options.Optional = store.Optional(store.AnyName) // A layer or a file of a pair may be absent on one side.
 	document, err := s.Render(ctx, s.Namespace, options)
 	if errors.Is(err, store.CodeNotFound) {
 		return nil, nil

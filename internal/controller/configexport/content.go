@@ -34,9 +34,9 @@ type content struct {
 	keyCounts []int
 	// sources are the stored keys that source.keys found.
 	sources []string
-	// absentOverlays are the spec's overlays that have no key at all, not even one that source.keys omits.
-	absentOverlays []string
-	warnings       []string
+	// absentLayers are the spec's prefix and overlays that have no key at all, not even one that source.keys omits.
+	absentLayers []string
+	warnings     []string
 }
 
 // documentFormats maps spec.format to the format of the render, and to the default name of its entry. Formats
@@ -88,6 +88,7 @@ func renderOptions(spec *v1.ConfigExportSpec) store.RenderOptions {
 		Format:      documentFormats[spec.Format].format,
 		Names:       store.Names(strings.ToLower(spec.Names)),
 		Keys:        store.Keys(spec.Source.Keys...),
+		Optional:    store.Optional(store.AnyName), // See unmatchedNameProblem.
 		Profile:     spec.Source.Profile,
 		Separator:   spec.Source.Separator,
 		Channel:     spec.Source.Channel,
@@ -111,7 +112,7 @@ func readContent(ctx context.Context, s *configsync.Store, spec *v1.ConfigExport
 	options := renderOptions(spec)
 	rendered, err := render(ctx, s, options)
 	if errors.Is(err, store.CodeNotFound) && len(spec.Source.Keys) > 0 {
-		// None of the named keys exists. missingSourceProblem reports that, from the empty content.
+		// None of the named keys exists. emptyContentProblem reports that, from the empty content.
 		return content{keyCounts: make([]int, 1+len(spec.Source.Overlays))}, nil
 	} else if err != nil {
 		return content{}, err
@@ -125,7 +126,7 @@ func readContent(ctx context.Context, s *configsync.Store, spec *v1.ConfigExport
 		sources:       rendered.Sources,
 		warnings:      renderWarnings(withLayers(&spec.Source, rendered.Layers), rendered),
 	}
-	if c.absentOverlays, err = findAbsentOverlays(ctx, s, &spec.Source, rendered); err != nil {
+	if c.absentLayers, err = findAbsentLayers(ctx, s, &spec.Source, c); err != nil {
 		return content{}, err
 	}
 	switch {
@@ -141,26 +142,47 @@ func readContent(ctx context.Context, s *configsync.Store, spec *v1.ConfigExport
 	return c, err
 }
 
-// findAbsentOverlays returns the overlays that have no key in a render's revision or release. A render of some files
-// counts only those, so it lists each overlay that has none of them.
-func findAbsentOverlays(
-	ctx context.Context, s *configsync.Store, source *v1.ExportSource, rendered *store.Document,
+// findAbsentLayers returns the layers of a source that have no key in the content's revision or release. A render of
+// some files counts only those, so it lists each layer that has none of them. As on a node, the layers that a release
+// records don't count.
+func findAbsentLayers(
+	ctx context.Context, s *configsync.Store, source *v1.ExportSource, c content,
 ) (absent []string, _ error) {
-	at := renderOptions(&v1.ConfigExportSpec{Source: *source}).Pin(rendered).ReadOptions
-	for i, overlay := range source.Overlays {
-		if rendered.Keys[1+i] > 0 {
+	if namesOnlyChannel(source) {
+		return nil, nil
+	}
+	at := store.ReadOptions{Release: cmp.Or(c.release, source.Release)}
+	if at.Release == "" {
+		at.Revision = c.revision
+	}
+	for i, layer := range layersOf(source) {
+		if c.keyCounts[i] > 0 {
 			continue
 		}
-		page, err := s.List(ctx, s.Namespace, store.ListOptions{ReadOptions: at, Prefix: overlay, Limit: 1})
+		if len(source.Keys) == 0 {
+			absent = append(absent, layer)
+			continue
+		}
+		page, err := s.List(ctx, s.Namespace, store.ListOptions{ReadOptions: at, Prefix: layer, Limit: 1})
 		switch {
 		case errors.Is(err, store.CodeForbidden): // The export may read only its files.
 		case err != nil:
 			return nil, err
 		case len(page.Entries) == 0:
-			absent = append(absent, overlay)
+			absent = append(absent, layer)
 		}
 	}
-	return absent, nil
+	if len(absent) == 0 || at.Release == "" {
+		return absent, nil
+	}
+	release, err := s.Release(ctx, s.Namespace, at.Release, store.ReleaseOptions{})
+	if errors.Is(err, store.CodeForbidden) {
+		return absent, nil // The export may read only some folders of the release.
+	}
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(absent, func(layer string) bool { return slices.Contains(release.Layers.List(), layer) }), nil
 }
 
 // render has a node render the source. It rejects reserved variable names, such as LD_PRELOAD. Nodes check those

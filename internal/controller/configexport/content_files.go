@@ -52,12 +52,12 @@ func readFiles(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 	for i, result := range batch.Results {
 		layers[i].Prefix = items[i].Prefix
 		c.keyCounts[i] = len(result.Entries)
-		if len(result.Entries) == 0 && slices.Contains(source.Overlays, items[i].Prefix) {
-			c.absentOverlays = append(c.absentOverlays, items[i].Prefix)
-		}
 		for _, entry := range result.Entries {
 			layers[i].Parts = append(layers[i].Parts, document.Part{Key: entry.Key, MediaType: entry.Type, Value: entry.Value})
 		}
+	}
+	if c.absentLayers, err = findAbsentLayers(ctx, s, source, c); err != nil {
+		return content{}, err
 	}
 	workspace := boundedWorkspace()
 	parts, warnings, err := workspace.MergeWithWarnings(layers)
@@ -80,6 +80,7 @@ func releaseOf(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 	}
 	return s.Render(ctx, s.Namespace, store.RenderOptions{
 		Prefix: source.Prefix, Overlays: store.Overlay(source.Overlays...), Format: store.FormatTree, Channel: source.Channel,
+		Optional: store.Optional(store.AnyName),
 	})
 }
 

@@ -57,7 +57,8 @@ func decideDelivery(o *observed, chosen contentChoice) delivery {
 	if o.targetIsSecret() || o.oldTargetRemains {
 		status.SecretName = o.export.Name
 	}
-	o.recordSources(status, chosen.readResult, digest)
+	// After a downgrade, 0.13.0 would judge the content by what it has left in these fields.
+	status.FilledOverlays, status.Sources = nil, nil
 	if o.podsMayRunCandidate() && o.objectDiffers(content.files) {
 		// The object is written before the status. If the operator died in between, the object has a candidate
 		// that status.Digest doesn't show, and pods may have started with it. Take the digest from the object,
@@ -102,19 +103,6 @@ func (o *observed) planRestarts(d *delivery, chosen contentChoice) {
 		status.PendingRestarts = nil
 		d.toRestart = needs.toRestart
 		d.ready = cmp.Or(o.immutableProblem(), needs.problem, o.oldTargetProblem(), o.deliveredCondition(chosen.readResult))
-	}
-}
-
-// recordSources records the overlays and files that the content came from, so that missingSourceProblem can detect
-// their loss. They are unknown for old content.
-func (o *observed) recordSources(status *v1.ConfigExportStatus, r readResult, digest string) {
-	switch {
-	case !r.isOldContent:
-		status.FilledOverlays, _ = o.partitionOverlays(r.content)
-		status.Sources = r.content.sources
-	case status.Digest != digest:
-		status.FilledOverlays = nil
-		status.Sources = nil
 	}
 }
 
@@ -210,6 +198,6 @@ func (o *observed) contentProblem(r readResult) configsync.ConditionReason {
 	if o.isReturn(r) {
 		unmatched = configsync.ConditionReason{} // It must not block a rollback. Ready still reports it.
 	}
-	return cmp.Or(o.missingSourceProblem(r), unmatched, r.content.files.check(o.target().kind),
+	return cmp.Or(o.emptyContentProblem(r.content), unmatched, r.content.files.check(o.target().kind),
 		o.droppedEntriesProblem(r.content.files))
 }

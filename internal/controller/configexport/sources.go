@@ -6,73 +6,73 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
 // An export's source consists of layers: a base prefix, and overlay prefixes whose keys override it. This file
-// detects content that lacks a layer or a file, which the export then refuses to deliver.
+// detects a name of the spec that matches nothing, or content without entries, which the export refuses to deliver.
+//
+// The export doesn't leave that to the node's 404. It must still be able to return to a release from before a file
+// was added, and its members may be older than the operator.
 
-// unmatchedNameProblem returns which overlays or files of the spec match nothing, or the zero value. An undo may
-// rightly return to a release without them. A fallback must repeat its agent's options, even an overlay that is still
-// empty.
+// unmatchedNameProblem returns which layers or files of the spec match nothing, or the zero value. An undo may
+// rightly return to a release without them, and a copy of a ConfigMap may be empty.
 func (o *observed) unmatchedNameProblem(r readResult) configsync.ConditionReason {
 	source := &o.export.Spec.Source
-	if r.undone || r.isOldContent || o.export.Spec.Fallback {
+	if r.undone || r.isOldContent || o.export.Spec.CopyOf != "" {
 		return configsync.ConditionReason{}
 	}
-	if len(r.content.absentOverlays) > 0 {
-		return configsync.Reasonf(v1.ReasonSourceEmpty, "The overlays %s have no keys. Write some, or correct spec.source.overlays.",
-			configsync.QuoteSome(r.content.absentOverlays))
+	absent := withoutOptional(source, r.content.absentLayers)
+	if slices.Contains(absent, source.Prefix) {
+		return emptyPrefixProblem(source.Prefix)
 	}
-	absent := slices.DeleteFunc(slices.Clone(source.Keys), func(name string) bool {
+	if len(absent) > 0 {
+		return configsync.Reasonf(v1.ReasonSourceEmpty, "The overlays %s have no keys. Write some, correct spec.source.overlays, "+
+			"or list them in spec.source.optional.", configsync.QuoteSome(absent))
+	}
+	absent = slices.DeleteFunc(withoutOptional(source, source.Keys), func(name string) bool {
 		return slices.ContainsFunc(r.content.layers(source), func(layer string) bool {
 			return slices.Contains(r.content.sources, layer+name)
 		})
 	})
 	if len(absent) > 0 {
-		return configsync.Reasonf(v1.ReasonSourceEmpty, "No layer has the keys %s. Write them, if only as files without fields, "+
-			"or correct spec.source.keys.", configsync.QuoteSome(absent))
+		return configsync.Reasonf(v1.ReasonSourceEmpty, "No layer has the keys %s. Write them, correct spec.source.keys, "+
+			"or list them in spec.source.optional.", configsync.QuoteSome(absent))
 	}
 	return configsync.ConditionReason{}
 }
 
-// missingSourceProblem returns which layer or file the content has lost, or the zero value. If prod/ is deleted by
-// mistake, production must not restart on the base's values.
-func (o *observed) missingSourceProblem(r readResult) configsync.ConditionReason {
+// withoutOptional returns a copy of some layers or files, without those that the source marks as optional.
+func withoutOptional(source *v1.ExportSource, names []string) []string {
+	if slices.Contains(source.Optional, store.AnyName) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(source.Optional, name) })
+}
+
+func emptyPrefixProblem(prefix string) configsync.ConditionReason {
+	return configsync.Reasonf(v1.ReasonSourceEmpty, "Prefix %q has no keys to export. Write some, or correct spec.source.", prefix)
+}
+
+// emptyContentProblem returns why the content has nothing to export, or the zero value.
+func (o *observed) emptyContentProblem(c content) configsync.ConditionReason {
 	source := &o.export.Spec.Source
-	if o.export.Spec.CopyOf != "" {
+	switch {
+	case o.export.Spec.CopyOf != "" || len(c.files) > 0:
 		// A copy of a ConfigMap may be empty. Where that would be wrong, observeOriginal has already substituted
 		// other content, such as what the copy holds now.
 		return configsync.ConditionReason{}
+	case len(source.Keys) == 0:
+		return emptyPrefixProblem(c.layers(source)[0])
+	case len(c.sources) > 0:
+		return configsync.Reasonf(v1.ReasonSourceEmpty, "The keys %s have no fields to export. Write some, or correct spec.source.",
+			configsync.QuoteSome(c.sources))
+	case namesOnlyChannel(source): // The render has failed, so it names no layers.
+		return configsync.Reasonf(v1.ReasonSourceEmpty, "None of the keys %s exists in channel %s. Write one and roll it out, or correct spec.source.",
+			configsync.QuoteSome(source.Keys), source.Channel)
 	}
-	if len(source.Keys) > 0 {
-		return o.missingFileProblem(r)
-	}
-	// keyCounts has one count for each layer: the base prefix at index 0, and then the overlays.
-	lacksBase := r.content.keyCounts[0] == 0 && configsync.OwningSet(o.export) == ""
-	if lacksBase || len(r.content.files) == 0 {
-		return configsync.Reasonf(v1.ReasonSourceEmpty, "Prefix %q has no keys to export. Write some, or correct spec.source.",
-			r.content.layers(source)[0])
-	}
-	remedy := "remove it from spec.source.overlays"
-	if r.content.channelLayers != nil {
-		remedy = "remove it from the channel's layers"
-	}
-	_, empty := o.partitionOverlays(r.content)
-	for _, overlay := range empty {
-		if slices.Contains(o.export.Status.FilledOverlays, overlay) && !o.mayShrink(r) {
-			return configsync.Reasonf(v1.ReasonSourceEmpty, "Overlay %q was emptied. Restore its keys, or %s.", overlay, remedy)
-		}
-	}
-	return configsync.ConditionReason{}
-}
-
-// mayShrink reports whether the content may lack a file or an overlay that the export had before. That is
-// allowed if the spec names a release, or if a channel returns to earlier content. For example, if a rollout
-// added the first keys under prod/, its withdrawal or undo must empty that overlay again.
-//
-// The export of an environment may always shrink, because its ConfigSet refuses a misspelled folder.
-func (o *observed) mayShrink(r readResult) bool {
-	return o.export.Spec.Source.Release != "" || r.undone || o.isReturn(r) || configsync.OwningSet(o.export) != ""
+	return configsync.Reasonf(v1.ReasonSourceEmpty, "None of the keys %s exists under %s. Write one, or correct spec.source.",
+		configsync.QuoteSome(source.Keys), configsync.QuoteSome(layersOf(source)))
 }
 
 // isReturn reports whether a channel's content is the export's current or previous content.
@@ -82,45 +82,15 @@ func (o *observed) isReturn(r readResult) bool {
 	return o.export.Spec.Source.Channel != "" && (digest == status.Digest || digest == status.PreviousDigest)
 }
 
-// missingFileProblem is missingSourceProblem for an export with source.keys.
-func (o *observed) missingFileProblem(r readResult) configsync.ConditionReason {
+// emptyOverlays lists the overlays that contribute no key, and aren't optional.
+func (o *observed) emptyOverlays(c content) (empty []string) {
 	source := &o.export.Spec.Source
-	if len(r.content.sources) == 0 && namesOnlyChannel(source) {
-		// The render has failed, so it names no layers.
-		return configsync.Reasonf(v1.ReasonSourceEmpty, "None of the keys %s exists in channel %s. Write one and roll it out, or correct spec.source.",
-			configsync.QuoteSome(source.Keys), source.Channel)
-	}
-	for _, layer := range r.content.layers(source) {
-		for _, name := range source.Keys {
-			key := layer + name
-			deleted := slices.Contains(o.export.Status.Sources, key) && !slices.Contains(r.content.sources, key)
-			if deleted && !o.mayShrink(r) {
-				return configsync.Reasonf(v1.ReasonSourceEmpty, "Key %q was deleted. Write it again, if only as a file without fields, "+
-					"or remove its name or its layer from spec.source.", key)
-			}
-		}
-	}
-	if len(r.content.sources) == 0 {
-		return configsync.Reasonf(v1.ReasonSourceEmpty, "None of the keys %s exists under %s. Write one, or correct spec.source.",
-			configsync.QuoteSome(source.Keys), configsync.QuoteSome(layersOf(source)))
-	}
-	if len(r.content.files) == 0 {
-		return configsync.Reasonf(v1.ReasonSourceEmpty, "The keys %s have no fields to export. Write some, or correct spec.source.",
-			configsync.QuoteSome(r.content.sources))
-	}
-	return configsync.ConditionReason{}
-}
-
-// partitionOverlays lists the overlays that contribute keys, and those that don't.
-func (o *observed) partitionOverlays(c content) (filled, empty []string) {
-	for i, overlay := range c.layers(&o.export.Spec.Source)[1:] {
-		if c.keyCounts[i+1] > 0 {
-			filled = append(filled, overlay)
-		} else {
+	for i, overlay := range c.layers(source)[1:] {
+		if c.keyCounts[i+1] == 0 {
 			empty = append(empty, overlay)
 		}
 	}
-	return filled, empty
+	return withoutOptional(source, empty)
 }
 
 // syncedCondition returns the Ready condition for a current object. It lists the overlays that add nothing, and
@@ -128,7 +98,7 @@ func (o *observed) partitionOverlays(c content) (filled, empty []string) {
 func (o *observed) syncedCondition(c content) configsync.ConditionReason {
 	source := &o.export.Spec.Source
 	message := fmt.Sprintf("%s %s is current.", o.target().kind, o.objectName())
-	_, empty := o.partitionOverlays(c)
+	empty := o.emptyOverlays(c)
 	if len(empty) > 0 && len(source.Keys) == 0 {
 		message += fmt.Sprintf(" The overlays %s have no keys.", configsync.QuoteSome(empty))
 	} else if len(empty) > 0 {

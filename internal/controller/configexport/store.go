@@ -62,7 +62,7 @@ func (s *storeSource) readWithoutChannel(ctx context.Context, release string, la
 	c, err := readContent(ctx, s.store, &spec)
 	c.channelLayers = layers
 	if layers != nil {
-		c.absentOverlays = nil // The spec names no overlay that could be misspelled.
+		c.absentLayers = nil // The spec names no layer that could be misspelled.
 	}
 	return c, err
 }

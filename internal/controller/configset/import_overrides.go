@@ -88,6 +88,7 @@ func (o *observed) overriddenIn(
 	var sensitive store.Sensitive
 	render := func(options store.RenderOptions, revision uint64) []byte {
 		options.Format, options.Revision = store.FormatJSON, revision
+		options.Optional = store.Optional(store.AnyName) // A channel's layer may be empty.
 		rendered, renderErr := s.Render(store.WithSensitive(ctx, &sensitive), s.Namespace, options)
 		if err = cmp.Or(err, renderErr); err != nil {
 			return nil

@@ -24,7 +24,10 @@ import (
 // the readers with equal requests.
 func renderOptions(spec v1.Import) store.RenderOptions {
 	keys := slices.Sorted(slices.Values(spec.Keys))
-	return store.RenderOptions{Channel: spec.Channel, Format: store.FormatTree, Keys: store.Keys(keys...)}
+	return store.RenderOptions{
+		Channel: spec.Channel, Format: store.FormatTree, Keys: store.Keys(keys...),
+		Optional: store.Optional(store.AnyName), // putsOf names a missing file.
+	}
 }
 
 // readRelease renders an import's files, and compares them with the stored keys. An error that a retry may end is

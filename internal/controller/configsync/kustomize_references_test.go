@@ -36,7 +36,8 @@ var notRenamed = map[string][]string{
 	},
 	"ConfigChannel": {"bake", "checks", "layers", "namespace", "prefix", "reporters", "silence", "steps", "timeout"},
 	"ConfigExport": {
-		"fileName", "source/keys", "source/namespace", "source/overlays", "source/prefix", "source/profile",
+		"fileName", "source/keys", "source/namespace", "source/optional", "source/overlays", "source/prefix",
+		"source/profile",
 		"source/release", "source/separator", "templateHash",
 	},
 }

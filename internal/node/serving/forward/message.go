@@ -27,6 +27,7 @@ type Request struct {
 // forwardedHeaders lists the request headers that affect a read, apart from credentials.
 var forwardedHeaders = []string{
 	"Accept", "Accept-Encoding", "If-Match", "If-None-Match", "Prefer", "Conclave-Reader", "Conclave-Reader-Facts",
+	"Conclave-Optional",
 }
 
 // EncodeHead returns a read's request line and headers in the syntax of HTTP/1.1.

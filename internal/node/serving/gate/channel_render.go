@@ -34,6 +34,8 @@ type Served struct {
 	Layers string
 	// Warning is set if the request's own layers give another document than the channel's.
 	Warning string
+	// IsMisnamed is set if one of the request's names is unmatched, and no running rollout would change that.
+	IsMisnamed bool
 }
 
 // RenderChannel renders the release that the named channel chooses for a reader. A nil reader gets the stable
@@ -117,6 +119,9 @@ func (c *Call) renderServed(
 ) (*rendercache.Document, error) {
 	channel := served.Channel
 	key.Layers = served.Layers
+	if !served.ShortForm { // The short form's layers always match.
+		key.Required = c.RequiredNames(key)
+	}
 	// The candidate's changes might not affect this reader at all. To detect that, compare its document with the
 	// stable one. If that one can't be rendered, stableETag stays empty, and the two count as different.
 	choseCandidate := served.Rollout != 0
@@ -130,10 +135,13 @@ func (c *Call) renderServed(
 	if err != nil {
 		return nil, err
 	}
-	// Plain.Tag[0] is the ETag of the uncompressed document. An Absent document, whose release has none of the
-	// requested files, has no ETag to compare, and counts as different.
-	served.Candidate = choseCandidate && (doc.Absent || doc.Plain.Tag[0] != stableETag)
+	// Plain.Tag[0] is the ETag of the uncompressed document. A document that lacks a name has no ETag to compare, and
+	// counts as different.
+	lacksName := doc.Lacks(key.Required)
+	served.Candidate = choseCandidate && (lacksName || doc.Plain.Tag[0] != stableETag)
+	served.IsMisnamed = lacksName && !doc.Absent && c.isUnmatchedThroughout(ctx, deadline, key, view, channel)
 	if !served.ShortForm {
+		key.Required = 0 // The comparison needs the bodies.
 		served.Warning = c.layerWarning(ctx, deadline, key, view, channel, served.Release)
 	}
 	return doc, nil

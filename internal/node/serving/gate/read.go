@@ -68,7 +68,8 @@ func (c *Call) List(
 	return page, meta, nil
 }
 
-// Render returns a rendered document, which the caller must release. needsBody is as in rendercache.Cache.Get.
+// Render returns a rendered document, which the caller must release. needsBody is as in rendercache.Cache.Get. The
+// caller must not send a document that lacks RequiredNames.
 func (c *Call) Render(
 	ctx context.Context, key rendercache.Key, readOpts config.ReadOptions, needsBody rendercache.NeedsBody,
 ) (*rendercache.Document, config.Standing, error) {
@@ -86,6 +87,7 @@ func (c *Call) Render(
 		if view.Pinned() != nil {
 			key.Release = view.Pinned().CreateRevision
 		}
+		key.Required = c.RequiredNames(key)
 		doc, err := c.gate.renders.Get(ctx, deadline, key, view, meta.Revision, needsBody)
 		if errors.Is(err, rendercache.ErrAbandoned) {
 			// Another request was rendering this document, and ended early. Start over.
@@ -101,6 +103,10 @@ func (c *Call) Render(
 			if err := c.accessErrorOr(nil); err != nil {
 				doc.Release()
 				return nil, meta, err
+			}
+			if c.RequiredNames(key) != key.Required {
+				doc.Release() // The caller may no longer list a layer, and the document may have no body.
+				continue
 			}
 		}
 		return doc, meta, nil

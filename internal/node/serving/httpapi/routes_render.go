@@ -2,9 +2,9 @@ package httpapi
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,12 +26,16 @@ var renderParameters = append([]string{
 	"explain", "wait", "revision", "release", "channel",
 }, readParameters...)
 
+var varyRender = []string{"Accept-Encoding, " + optionalHeader}
+
 // renderRead is a parsed request to render a prefix as one document, with its latest result. It implements
 // polledRead.
 type renderRead struct {
 	// key says which document is requested: its namespace, layers and format.
 	key      rendercache.Key
 	readOpts config.ReadOptions
+	// optional has the layers and files that the client has marked as optional by name.
+	optional []string
 	// ifNoneMatch holds the ETags that the client has, or nil.
 	ifNoneMatch *tagList
 	wait        waitRequest
@@ -76,17 +80,10 @@ func (q *renderRead) readOnce(
 	return changed || q.channel.endsWait(), err
 }
 
-// reply implements polledRead. It sends the last result, or returns a 404 error if no layer has the
-// requested files.
+// reply implements polledRead. It sends the last result, or returns a 404 error for a name that matches nothing.
 func (q *renderRead) reply(w http.ResponseWriter) error {
-	if q.result.missing {
-		key := q.key
-		if q.channel != nil {
-			key.Layers = q.channel.served.Layers
-		}
-		return &absentError{meta: q.result.meta, etag: absentTag[0], cause: fmt.Errorf(
-			"%w: no layer has the file (looked for %.1024q); write it, or correct key, prefix and overlay",
-			config.ErrNotFound, clipKeys(key.Sources()))}
+	if q.result.notFound != nil {
+		return &absentError{meta: q.result.meta, etag: absentTag[0], cause: q.result.notFound}
 	}
 	q.send(w, q.result)
 	return nil
@@ -100,6 +97,9 @@ func readRender(r *http.Request, to target) (*renderRead, error) {
 	read.reported = to.forwarded != nil && to.forwarded.Reported
 	var err error
 	if read.key, err = readDocumentParameters(to); err != nil {
+		return nil, err
+	}
+	if read.key.Required, read.optional, err = readOptional(r.Header, query); err != nil {
 		return nil, err
 	}
 	if read.channel, err = readChannel(query); err != nil {
@@ -179,14 +179,6 @@ func readFileOptions(key *rendercache.Key, query url.Values) error {
 	return key.FileOptions().Check()
 }
 
-// clipKeys shortens a list for a message.
-func clipKeys(keys []string) []string {
-	if len(keys) > document.MaxFileKeys {
-		return append(keys[:document.MaxFileKeys], "...")
-	}
-	return keys
-}
-
 // readNames reports whether variable names keep their letter case.
 func readNames(query url.Values, format document.Format) (keepCase bool, err error) {
 	switch names := query.Get("names"); {
@@ -201,8 +193,8 @@ func readNames(query url.Values, format document.Format) (keepCase bool, err err
 	}
 }
 
-// absentTag is the ETag of a file that no layer has. It equals an absent key's ETag. Like the other ETags in
-// this file, it is a slice of one element, ready for use in an http.Header.
+// absentTag is the ETag of a render with a name that matches nothing. It equals an absent key's ETag. Like the other
+// ETags in this file, it is a slice of one element, ready for use in an http.Header.
 var absentTag = []string{`"0"`}
 
 // renderResult is the result of a render.
@@ -211,11 +203,13 @@ type renderResult struct {
 	doc *rendercache.Document
 	// These are the values of the headers ETag, Conclave-Keys, Conclave-Sources and Conclave-Layers.
 	tag, keyCounts, sources, layers []string
-	// missing is set if no source exists, and the client didn't send absentTag. The response is then 404. A
-	// client that sent it gets 304, or keeps waiting for the file.
-	missing  bool
-	compress bool
-	meta     config.Standing
+	// notFound is set if a name matches nothing, and the client didn't send absentTag. The response is then 404. A
+	// client that sent it gets 304, or keeps waiting for the name to match.
+	notFound error
+	// isPartial is set if notFound concerns a layer, or only some of the files.
+	isPartial bool
+	compress  bool
+	meta      config.Standing
 }
 
 // renderAndCompare renders the document, and reports whether it is new to the client.
@@ -229,16 +223,14 @@ func (q *renderRead) renderAndCompare(ctx context.Context, call *gate.Call, read
 	// Report the requested consistency, although a long poll rereads locally. gate.Wait explains why that is
 	// correct.
 	meta.Level = q.readOpts.Level
-	if doc.Absent {
+	if doc.Lacks(q.key.Required) && doc.Lacks(call.RequiredNames(q.key)) {
 		defer doc.Release()
-		result = renderResult{
-			tag:       absentTag,
-			keyCounts: doc.KeyCounts,
-			layers:    doc.Layers,
-			missing:   !q.ifNoneMatch.includes(absentTag[0], false),
-			meta:      meta,
+		result = renderResult{tag: absentTag, keyCounts: doc.KeyCounts, layers: doc.Layers, meta: meta}
+		if !q.awaitsNames() {
+			result.notFound = doc.NotFoundError(call.RequiredNames(q.key))
+			result.isPartial = !doc.Absent
 		}
-		return result, result.missing, nil
+		return result, result.notFound != nil, nil
 	}
 	result = renderResult{
 		doc:       doc,
@@ -256,13 +248,16 @@ func (q *renderRead) renderAndCompare(ctx context.Context, call *gate.Call, read
 	return result, result.doc != nil, nil
 }
 
+// awaitsNames reports whether the client knows that a name matches nothing.
+func (q *renderRead) awaitsNames() bool { return q.ifNoneMatch.includes(absentTag[0], false) }
+
 // send sends and releases the document, or answers 304.
 func (q *renderRead) send(w http.ResponseWriter, result renderResult) {
 	header := w.Header()
 	setMetaHeaders(header, result.meta)
 	header["Etag"] = result.tag
 	header["Conclave-Keys"] = result.keyCounts
-	header["Vary"] = varyEncoding
+	header["Vary"] = varyRender
 	q.channel.setHeaders(header, result.layers)
 	if result.sources != nil {
 		header["Conclave-Sources"] = result.sources
@@ -283,7 +278,9 @@ func (q *renderRead) send(w http.ResponseWriter, result renderResult) {
 	header["Content-Type"] = result.doc.Type
 	header["Content-Length"] = encoded.Length
 	for _, warning := range result.doc.Warnings {
-		header.Add("Conclave-Warning", warning)
+		if !slices.ContainsFunc(q.optional, func(name string) bool { return document.IsAbsenceWarning(warning, name) }) {
+			header.Add("Conclave-Warning", warning)
+		}
 	}
 	if encoded.Encoding != nil {
 		header["Content-Encoding"] = encoded.Encoding

@@ -20,7 +20,7 @@ import (
 // the readers to a candidate release in steps. So a render with ?channel= depends on who asks. A named reader
 // sends the header Conclave-Reader, which also reports whether it has accepted its last document.
 
-var varyReader = []string{"Accept-Encoding, Conclave-Reader, Conclave-Reader-Facts"}
+var varyReader = []string{"Accept-Encoding, Conclave-Optional, Conclave-Reader, Conclave-Reader-Facts"}
 
 // channelRead holds the state of a render whose release is chosen by a channel.
 type channelRead struct {
@@ -49,7 +49,7 @@ func readChannel(query url.Values) (*channelRead, error) {
 // reader waits only for the channel.
 func (q *renderRead) waitOptions(call *gate.Call) gate.WaitOptions {
 	if q.channel == nil {
-		return gate.WaitOptions{Scopes: q.key.Scopes(), Timeout: q.wait.timeout, ReadOptions: q.readOpts}
+		return gate.WaitOptions{Scopes: q.key.Scopes(q.awaitsNames()), Timeout: q.wait.timeout, ReadOptions: q.readOpts}
 	}
 	// A named reader reports only at the start of a poll. Cap its wait, or the leader would take it for dead.
 	if limit := call.MaxReaderWait(q.key.Namespace, q.channel.name); q.reader != nil && limit < q.wait.timeout {

@@ -81,9 +81,12 @@ func (q *renderRead) sendReport(ctx context.Context, call *gate.Call, result *re
 	if q.channel != nil && !call.MayReport(q.channel.served.Channel, q.channel.served.Layers) {
 		return // A caller that may read only a folder that several environments share must not influence this channel.
 	}
+	if q.channel != nil && q.channel.served.IsMisnamed {
+		return // The leader doesn't know which names a reader requires, and would blame the candidate for its typo.
+	}
 
 	if isFirstRender {
-		q.reportReaderState(ctx, call, result, unrenderable)
+		q.reportReaderState(ctx, call, result, unrenderable || result.isPartial)
 	} else {
 		q.reportCandidateSent(ctx, call, result)
 	}
@@ -111,7 +114,7 @@ func (q *renderRead) reportReaderState(ctx context.Context, call *gate.Call, res
 
 // readerHasDocument reports whether the reader's ETag proves that it has the document of a successful render.
 func (q *renderRead) readerHasDocument(result *renderResult) bool {
-	notModified := result.doc == nil && !result.missing
+	notModified := result.doc == nil && result.notFound == nil
 	// With several ETags, it is unclear which of those documents the reader's state is about.
 	sentOneETag := q.ifNoneMatch != nil && len(q.ifNoneMatch.tags) == 1
 	return notModified && sentOneETag

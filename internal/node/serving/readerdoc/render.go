@@ -24,7 +24,7 @@ func (d *Renderer) ETag(
 		return "", false, nil // The release's keys don't render, and a retry wouldn't help.
 	}
 	defer doc.Release()
-	if doc.Absent {
+	if doc.Lacks(renderKey.Required) {
 		return "", false, nil
 	}
 	return doc.Plain.Tag[0], doc.BreaksSchema, nil

@@ -104,6 +104,7 @@ func (c *Cache) listEntries(ctx context.Context, doc *Document, view *config.Vie
 	doc.checking.Lock()
 	defer doc.checking.Unlock()
 	doc.layerKeyCounts = keyCounts
+	doc.unmatched = doc.unmatchedLayers(view, doc.Revision, func(layer int) bool { return keyCounts[layer] > 0 })
 	doc.KeyCounts = []string{strings.Join(countTexts, ",")}
 	return layers, listBytes, nil
 }

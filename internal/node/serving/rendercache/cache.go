@@ -86,10 +86,12 @@ func (c *Cache) Stats() (bytes, renders, compressions int64) {
 // it, and the others wait for that result until deadline. The caller must release the document. Get fails with
 // the render's error, config.ErrOverloaded or ErrAbandoned.
 //
-// The document may lack its body only if needsBody returns false for its ETag.
+// The document may lack its body if needsBody returns false for its ETag, or if it Lacks key.Required.
 func (c *Cache) Get(
 	ctx context.Context, deadline time.Time, key Key, view *config.View, revision uint64, needsBody NeedsBody,
 ) (*Document, error) {
+	required := key.Required
+	key.Required = 0
 	// Only files and overlays merge values, and the merged values are validated. So only those documents depend
 	// on the schemas.
 	if key.Files != "" || strings.Contains(key.Layers, LayerSeparator) {
@@ -105,7 +107,9 @@ func (c *Cache) Get(
 	if err != nil {
 		return nil, err
 	}
-	if err := c.buildOrWait(ctx, deadline, doc, view, isNew); err != nil {
+	// An unmatched name outranks a failed merge, because it may be the cause.
+	err = c.buildOrWait(ctx, deadline, doc, view, isNew)
+	if err != nil && !(errors.Is(err, config.ErrRender) && doc.Lacks(required)) {
 		doc.Release()
 		return nil, err
 	}

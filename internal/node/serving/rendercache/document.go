@@ -27,6 +27,8 @@ type Key struct {
 	// At is the past revision to render. Release selects a release (a named, frozen set of keys) by the revision
 	// that created it. Both are 0 for the newest keys.
 	At, Release uint64
+	// Required has the names that the request needs to match; see Document.Lacks. It doesn't select the document.
+	Required Names
 
 	// Get sets schemaRevision from the view, so that a change of the schemas causes a new render. It stays 0 if the
 	// document merges no values, and so needs no validation.
@@ -72,13 +74,15 @@ type Document struct {
 	// checkedRevision is the newest revision at which the document is known to be current.
 	checkedRevision atomic.Uint64
 
-	// checking lets one request check for changes on behalf of all. It guards the next three fields.
+	// checking lets one request check for changes on behalf of all. It guards the next four fields.
 	checking sync.Mutex
 	outdated bool
 	// layerKeyCounts holds the number of keys in each layer.
 	layerKeyCounts []int
 	// sourceRevisions holds the revision of each of sourceKeys, or 0 for a missing key.
 	sourceRevisions []uint64
+	// unmatched has the layers without any key, and the files that no layer has. It is final once done is closed.
+	unmatched Names
 
 	// done is closed when the exported fields and err are final.
 	done chan struct{}

@@ -25,7 +25,7 @@ func (k Key) Sources() (sources []string) {
 	}
 	for prefix := range strings.SplitSeq(k.Layers, LayerSeparator) {
 		for file := range strings.SplitSeq(k.Files, LayerSeparator) {
-			sources = append(sources, asFolder(prefix)+file)
+			sources = append(sources, AsFolder(prefix)+file)
 		}
 	}
 	return sources
@@ -34,13 +34,13 @@ func (k Key) Sources() (sources []string) {
 // Folders returns the layers, each with a final slash.
 func (k Key) Folders() (folders []string) {
 	for prefix := range strings.SplitSeq(k.Layers, LayerSeparator) {
-		folders = append(folders, asFolder(prefix))
+		folders = append(folders, AsFolder(prefix))
 	}
 	return folders
 }
 
-// asFolder returns a prefix with a final slash, unless it is empty.
-func asFolder(prefix string) string {
+// AsFolder returns a prefix with a final slash, unless it is empty.
+func AsFolder(prefix string) string {
 	if prefix == "" || strings.HasSuffix(prefix, "/") {
 		return prefix
 	}
@@ -119,15 +119,23 @@ func CheckSources(sources []string) error {
 	return nil
 }
 
-// Scopes returns the keys or prefixes whose changes may change the document.
-func (k Key) Scopes() (scopes []config.Scope) {
-	for _, source := range k.Sources() {
-		scopes = append(scopes, config.WatchKey(k.Namespace, source))
-	}
-	if k.Files == "" {
-		for prefix := range strings.SplitSeq(k.Layers, LayerSeparator) {
-			scopes = append(scopes, config.WatchPrefix(k.Namespace, prefix))
+// Scopes returns the keys or prefixes whose changes may change the document. For a reader that waits for its names to
+// match, that includes each folder whose first key would end the wait. Other readers of files aren't woken by the
+// folders' other keys, which can't give them another document.
+func (k Key) Scopes(awaitsNames bool) (scopes []config.Scope) {
+	var prefixes []string
+	switch {
+	case k.Files == "":
+		prefixes = strings.Split(k.Layers, LayerSeparator)
+	case awaitsNames && strings.Contains(k.Layers, LayerSeparator):
+		prefixes = k.Folders()
+	default:
+		for _, source := range k.Sources() {
+			scopes = append(scopes, config.WatchKey(k.Namespace, source))
 		}
+	}
+	for _, prefix := range prefixes {
+		scopes = append(scopes, config.WatchPrefix(k.Namespace, prefix))
 	}
 	return scopes
 }
@@ -149,8 +157,8 @@ func (doc *Document) unchanged(view *config.View, since, revision uint64) bool {
 	switch {
 	case doc.sourceKeys == nil:
 		return view.Unchanged(doc.key.Namespace, doc.prefixes, doc.layerKeyCounts, since)
-	case doc.sourceRevisions == nil: // The sources are still being read, so check them as prefixes.
-		return view.Unchanged(doc.key.Namespace, doc.sourceKeys, nil, since)
+	case doc.sourceRevisions == nil: // The sources are still being read, so check their whole layers.
+		return view.Unchanged(doc.key.Namespace, doc.prefixes, nil, since)
 	}
 	for i, source := range doc.sourceKeys {
 		entry, err := view.GetAt(doc.key.Namespace, source, revision)
@@ -165,7 +173,8 @@ func (doc *Document) unchanged(view *config.View, since, revision uint64) bool {
 			return false
 		}
 	}
-	return true
+	// A layer without sources may have got its first key, or lost its last.
+	return doc.unmatched == doc.unmatchedAmongSources(view, revision, doc.sourceRevisions)
 }
 
 // buildFiles reads the sources and renders those that exist.
@@ -198,6 +207,7 @@ func (c *Cache) buildFiles(ctx context.Context, doc *Document, job renderJob) er
 	}
 	doc.checking.Lock()
 	doc.sourceRevisions = revisions
+	doc.unmatched = doc.unmatchedAmongSources(job.view, doc.Revision, revisions)
 	doc.checking.Unlock()
 	doc.KeyCounts = []string{strings.Join(counts, ",")}
 	doc.Absent = found == nil

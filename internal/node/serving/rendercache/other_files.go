@@ -25,14 +25,14 @@ func (doc *Document) servesOtherFiles(view *config.View, layer string, files []s
 	if doc.key.Release == 0 {
 		return false
 	}
-	entries, err := view.Scan(doc.key.Namespace, asFolder(layer), doc.Revision)
+	entries, err := view.Scan(doc.key.Namespace, AsFolder(layer), doc.Revision)
 	if err != nil {
 		return false
 	}
 	count := 0
 	for entry := range entries {
 		count++
-		name := strings.TrimPrefix(entry.Key, asFolder(layer))
+		name := strings.TrimPrefix(entry.Key, AsFolder(layer))
 		isSimilar := slices.ContainsFunc(files, func(file string) bool { return resembles(name, file) })
 		mayBeMisnamed := isSimilar && !doc.isInOtherLayer(view, layer, name)
 		if mayBeMisnamed || count > maxOtherFiles {
@@ -49,7 +49,7 @@ func (doc *Document) omittedFileWarning(view *config.View, layer string, files [
 	if doc.key.Release == 0 {
 		return ""
 	}
-	entries, err := view.Scan(doc.key.Namespace, asFolder(layer), doc.Revision)
+	entries, err := view.Scan(doc.key.Namespace, AsFolder(layer), doc.Revision)
 	if err != nil {
 		return ""
 	}
@@ -59,7 +59,7 @@ func (doc *Document) omittedFileWarning(view *config.View, layer string, files [
 		if count > maxOtherFiles {
 			break
 		}
-		name := strings.TrimPrefix(entry.Key, asFolder(layer))
+		name := strings.TrimPrefix(entry.Key, AsFolder(layer))
 		overrides := func(file string) bool { return layered.MayOverride(layer, name, file) }
 		if slices.ContainsFunc(files, overrides) && !slices.Contains(files, name) && !doc.isInOtherLayer(view, layer, name) {
 			return fmt.Sprintf("overlay %+.100q has the file %+.100q, which this render omits; add it as another key, or deliver all files",
@@ -99,7 +99,7 @@ func (doc *Document) omittedBaseWarning(view *config.View, layers []document.Lay
 // isInOtherLayer reports whether another layer of the document has a file too, which confirms the file's name.
 func (doc *Document) isInOtherLayer(view *config.View, layer, name string) bool {
 	return slices.ContainsFunc(doc.prefixes, func(other string) bool {
-		entry, err := view.GetAt(doc.key.Namespace, asFolder(other)+name, doc.Revision)
+		entry, err := view.GetAt(doc.key.Namespace, AsFolder(other)+name, doc.Revision)
 		return other != layer && err == nil && entry != nil
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-func TestAnEmptiedFileRemovesNoVariables(t *testing.T) {
+func TestAnEmptiedFileRemovesTheVariables(t *testing.T) {
 	o := Options{
 		To:     t.TempDir() + "/out",
 		Render: client.RenderOptions{Keys: client.Keys("a.yaml"), Format: client.FormatEnv},
@@ -21,11 +21,11 @@ func TestAnEmptiedFileRemovesNoVariables(t *testing.T) {
 	}
 	must(t, a.receive(t.Context(), read("")))
 	must(t, a.receive(t.Context(), read("A='1'\n")))
-	expectError(t, a.receive(t.Context(), read("")), "no longer have any field")
-	expectText(t, o.To, "A='1'\n")
+	must(t, a.receive(t.Context(), read("")))
+	expectText(t, o.To, "")
 }
 
-func TestShortFormNoticesLostLayer(t *testing.T) {
+func TestShortFormFollowsTheChannelsLayers(t *testing.T) {
 	for _, keys := range [][]string{nil, {"a"}} {
 		o := Options{To: t.TempDir() + "/out", Copy: t.TempDir()}
 		o.Render = client.RenderOptions{Channel: "prod", Reader: "a", Keys: client.Keys(keys...)}
@@ -46,8 +46,8 @@ func TestShortFormNoticesLostLayer(t *testing.T) {
 		if got, want := strings.Join(saved.Layers, " "), "base/ eu/ prod/"; got != want {
 			t.Errorf("the saved copy has the layers %q, want %q", got, want)
 		}
-		expectError(t, offer("empties prod", true, []string{"base/", "eu/", "prod/"}, 1, 0, 0), `"prod/`)
-		expectError(t, offer("drops eu, and empties prod", true, []string{"base/", "prod/"}, 1, 0), `"prod/`)
+		must(t, offer("empties prod", true, []string{"base/", "eu/", "prod/"}, 1, 0, 0))
+		expectText(t, o.To, "empties prod")
 		must(t, offer("reorders", true, []string{"base/", "prod/", "eu/"}, 1, 1, 0))
 		must(t, offer("drops prod", true, []string{"base/", "eu/"}, 1, 0))
 		expectText(t, o.To, "drops prod")

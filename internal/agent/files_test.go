@@ -23,7 +23,7 @@ func expectText(t *testing.T, name, want string) {
 	}
 }
 
-func TestALostSourceIsRejectedAndWarningsAreShownOnce(t *testing.T) {
+func TestADeletedSourceIsDeliveredAndWarningsAreShownOnce(t *testing.T) {
 	dir := t.TempDir()
 	o := Options{
 		To:     dir + "/out",
@@ -47,18 +47,20 @@ func TestALostSourceIsRejectedAndWarningsAreShownOnce(t *testing.T) {
 	}
 	must(t, a.receive(t.Context(), read("", "prod/a")))
 	must(t, a.receive(t.Context(), read("2", "a", "prod/a")))
-	expectError(t, a.receive(t.Context(), read("3", "a")), `"prod/a" was deleted`)
+	must(t, a.receive(t.Context(), read("3", "a")))
+	expectText(t, o.To, "3")
+	must(t, a.receive(t.Context(), read("2", "a", "prod/a")))
 	if strings.Count(log.String(), "careful") != 1 || !slices.Equal(a.status.Warnings, []string{"careful"}) {
 		t.Errorf("status %v, log:\n%s", a.status.Warnings, &log)
 	}
 
 	a, err = build(o)
 	must(t, err)
-	a.options.Wait = 50 * time.Millisecond
+	a.options.Wait = time.Minute
 	results := make(chan readResult, 1)
-	results <- read("3", "a")
+	results <- read("3", "a") // The copy still has prod/a.
 	must(t, a.awaitFirst(t.Context(), results))
-	expectText(t, o.To, "2")
+	expectText(t, o.To, "3")
 }
 
 func TestTheGivenPathIsRestored(t *testing.T) {

@@ -124,35 +124,6 @@ func TestContradictoryReaderOptions(t *testing.T) {
 	}
 }
 
-func TestChannelMayRemoveSource(t *testing.T) {
-	for _, keys := range [][]string{nil, {"a"}} {
-		o := Options{To: filepath.Join(t.TempDir(), "out"), Copy: t.TempDir()}
-		o.Render = client.RenderOptions{
-			Channel: "live", Reader: "a", Keys: client.Keys(keys...), Overlays: client.Overlay("prod/"),
-		}
-		a, err := build(o)
-		must(t, err)
-		offer := func(text string, overlaid int, candidate bool) error {
-			d := &client.Copy{
-				Source:   a.copies.source,
-				Document: []byte(text),
-				Keys:     []int{1, overlaid},
-				Sources:  []string{"a", "prod/a"}[:1+overlaid],
-			}
-			return a.receive(t.Context(), readResult{document: d, etag: text, candidate: candidate})
-		}
-		must(t, offer("stable", 0, false))
-		must(t, offer("adds an overlay", 1, true))
-		must(t, offer("replaces that rollout", 0, true))
-		must(t, offer("adds an overlay", 1, true))
-		must(t, offer("withdrawn", 0, false))
-		must(t, offer("completed", 1, false))
-		expectError(t, offer("loses the overlay", 0, true), `"prod/`)
-		must(t, offer("undone", 0, false))
-		expectText(t, o.To, "undone")
-	}
-}
-
 func TestTheFirstPollAnnouncesAStartUnlessItRejectsTheCandidate(t *testing.T) {
 	o := Options{To: filepath.Join(t.TempDir(), "out"), Copy: t.TempDir()}
 	for _, want := range []client.ReaderState{client.ReaderApplying, ""} {

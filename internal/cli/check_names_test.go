@@ -49,7 +49,7 @@ func TestCheckFindsUnmatchedNames(t *testing.T) {
 		{"waitFor: prod", "waitFor: prod-eu", ""},
 		{"channel: prod", "channel: manual", ""},
 		{"overlays: [app/prod/], keys: [app.yaml]", "overlays: [shared/], keys: [app.yaml, more.yaml]", ""},
-		{"overlays: [app/prod/], keys: [app.yaml]}", "overlays: [app/later/], keys: [app.yaml]}, fallback: true", ""},
+		{"[app/prod/], keys: [app.yaml]", "[app/later/], keys: [app.yaml, b.yaml], optional: [app/later/, b.yaml]", ""},
 	} {
 		status := exitUsage
 		if c.problem == "" {

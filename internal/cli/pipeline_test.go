@@ -105,7 +105,8 @@ func TestAMissingLayerIsNamedOnce(t *testing.T) {
 		"--prefix base/ --overlay base/ --key a.json":      "is the base itself",
 	} {
 		for _, explain := range []string{"", " --explain"} {
-			if got := g.want("render pay "+flags+explain, "", 0, want); strings.Count(got.err, "warning:") != 1 {
+			got := g.want("render pay --optional * "+flags+explain, "", 0, want)
+			if strings.Count(got.err, "warning:") != 1 {
 				t.Errorf("render %s%s printed %q, want one warning", flags, explain, got.err)
 			}
 		}

@@ -96,7 +96,7 @@ func TestRenderOfAPrefixWithoutKeysFails(t *testing.T) {
 		"render pya", "render pay --prefix bsae/ --format env", "render pay --prefix bsae/ --explain",
 		"render pay --prefix bsae/ --overlay prod/", "render pay --prefix bsae/ --overlay prod/ --key app.yaml",
 	} {
-		if got := g.want(line, "", exitNotFound, "list its keys with"); got.out != "" {
+		if got := g.want(line, "", exitNotFound, "spelling"); got.out != "" {
 			t.Errorf("%s printed %q, want nothing", line, got.out)
 		}
 	}
@@ -108,27 +108,19 @@ var overlayCommands = []string{
 	"render pay --prefix env/base/ --overlay OVERLAY",
 	"render pay --prefix env/base/ --overlay OVERLAY --key app.yaml",
 	"agent pay --prefix env/base/ --overlay OVERLAY --to out.json --once --wait 2s",
-	"diff pay --from-layer env/prod/ --to-layer OVERLAY",
-	"channel set pay live --prefix= --layer env/base/ --layer OVERLAY",
 }
 
-func TestOverlayWithoutKeysIsRefusedOnlyIfMisspelled(t *testing.T) {
+func TestOverlayWithoutKeysFailsUnlessOptional(t *testing.T) {
 	tier.Long(t)
 	for _, line := range overlayCommands {
 		g := newAPIFixture(t)
-		g.saveConfig(fileTree{
-			"base/app.yaml": "a: 1\n", "prod/app.yaml": "a: 2\n", "prod-us/app.yaml": "a: 3\n",
-			"prods/app.yaml": "a: 4\n", "Prod/other.yaml": "a: 5\n",
-		})
+		g.saveConfig(fileTree{"base/app.yaml": "a: 1\n", "prod/app.yaml": "a: 2\n", "eu/other.yaml": "a: 3\n"})
 		g.want("import pay config --prefix env/", "", exitOK, "")
-		g.want("delete pay env/prods/app.yaml", "", exitOK, "")
-		for _, overlay := range []string{"env/prdo/", "env/prod_us/", "evn/prod/"} {
-			g.want(strings.Replace(line, "OVERLAY", overlay, 1), "", exitUsage, "has no keys, but")
-		}
-		// These are optional, of a series, emptied, and without the file.
-		for _, overlay := range []string{"env/canary/", "env/prod-uk/", "env/prods/", "env/Prod/"} {
-			g.want(strings.Replace(line, "OVERLAY", overlay, 1), "", exitOK, "")
-		}
+		g.want(strings.Replace(line, "OVERLAY", "env/production/", 1), "", exitNotFound, "matches no key")
+		g.want(strings.Replace(line, "OVERLAY", "env/production/ --optional env/production/", 1), "", exitOK, "")
+		g.want(strings.Replace(line, "OVERLAY", "env/eu/", 1), "", exitOK, "")
+		g.env["CONCLAVE_OPTIONAL"] = "env/canary/, env/production/"
+		g.want(strings.Replace(line, "OVERLAY", "env/production/", 1), "", exitOK, "")
 	}
 }
 
@@ -142,15 +134,13 @@ func TestAgentRefusesAPrefixBesideANeighbour(t *testing.T) {
 	}
 }
 
-func TestAgentRestartsOnAnOverlayThatHasBecomeEmpty(t *testing.T) {
+func TestAgentStartsFromItsCopyIfAnOverlayHasBecomeEmpty(t *testing.T) {
 	tier.Long(t)
 	g := newAPIFixture(t)
-	g.putKeys("base/pool", "stage/pool", "stages/pool")
+	g.putKeys("base/pool", "stage/pool")
 	const agent = "agent pay --prefix base/ --overlay stage/ --to out.json --once --wait 2s"
 	g.want(agent+" --copy copies", "", exitOK, "")
 	g.want("delete pay stage/pool", "", exitOK, "")
-	g.want(agent, "", exitOK, "")
-	// Once history has forgotten the overlay, the copy still shows that its name is right.
-	g.want("purge pay --yes --admin", "", exitOK, "")
-	g.want(agent+" --copy copies", "", exitOK, "")
+	g.want(agent, "", exitNotFound, "matches no key")
+	g.want(agent+" --copy copies", "", exitOK, "starting from a copy")
 }

@@ -34,8 +34,9 @@ func TestRenderOfChannelWarnsOnlyOfLikelyMistakes(t *testing.T) {
 	g.wantSilence("render pay --release v1 --prefix base --overlay prod --key log.yaml --explain", "")
 
 	g.want("render pay --channel prod --key db.yaml", "", 0, `overlay "prod/" has none of the requested files`)
-	g.want("render pay --release v1 --prefix base/ --overlay pro --key log.yaml", "", 0, `overlay "pro" has none`)
-	g.want("render pay --channel prod --key log.yaml --key ap.yaml", "", 0, `key "ap.yaml" is in no layer`)
+	g.want("render pay --release v1 --prefix base/ --overlay pro --key log.yaml", "", exitNotFound, `overlay "pro"`)
+	g.want("render pay --channel prod --key log.yaml --key ap.yaml", "", exitNotFound, `key "ap.yaml" is in no layer`)
+	g.wantSilence("render pay --channel prod --key log.yaml --key ap.yaml --optional ap.yaml", "")
 }
 
 func TestRenderOfChannelWarnsOfMisnamedOverlay(t *testing.T) {

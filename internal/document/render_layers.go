@@ -154,7 +154,8 @@ func (c Coverage) Warnings() (lines []string) {
 		case i == 0 && isEmpty:
 			lines = append(lines, fmt.Sprintf("prefix %s %s; check its spelling and the namespace", quoteKey(layer), lack))
 		case isEmpty:
-			lines = append(lines, fmt.Sprintf("overlay %s %s; %s", quoteKey(layer), lack, SpellingRemedy("overlay", layer)))
+			lines = append(lines, fmt.Sprintf("overlay %s %s; %s",
+				quoteKey(layer), lack, SpellingRemedy("overlay", layer)))
 		case i > 0 && strings.TrimSuffix(layer, "/") == strings.TrimSuffix(c.Prefix, "/"):
 			lines = append(lines, fmt.Sprintf("overlay %s is the base itself; name another prefix, or remove it",
 				quoteKey(layer)))

@@ -21,7 +21,7 @@ type Consumer struct {
 	Channel string
 	// Files are an export's source.keys.
 	Files []string
-	// MayLackKeys is set if an export's source needn't match the current keys: it is a copy, a fallback or a release.
+	// MayLackKeys is set if an export's source needn't match the current keys: it is a copy or a release.
 	MayLackKeys bool
 	// Optional has the layers and files of an export that may be absent.
 	Optional []string

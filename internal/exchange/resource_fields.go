@@ -55,7 +55,9 @@ var resourceFields = map[string]map[string][]string{
 		"spec.restart":   {"kind", "name"},
 		"spec.retention": {"ownedByWorkloads", "whenDeleted"},
 		"spec.rollout":   {"requireTrial", "trialPods"},
-		"spec.source":    {"channel", "keys", "namespace", "optional", "overlays", "prefix", "profile", "release", "separator"},
+		"spec.source": {
+			"channel", "keys", "namespace", "optional", "overlays", "prefix", "profile", "release", "separator",
+		},
 	},
 }
 

@@ -15,13 +15,14 @@ func TestEveryMemberListsTheReadersOfAllMembers(t *testing.T) {
 		defer c.stop(i)
 	}
 	report := func(i int) {
-		c.await(i, 0, "/v1/render/pay", http.StatusOK, "")
+		c.await(i, 0, "/v1/keys/pay", http.StatusOK, "")
 		store, err := client.New(client.Options{Endpoints: []string{"http://" + c.at(i, 0)}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer store.Close()
-		if _, err := store.Render(t.Context(), "pay", client.RenderOptions{Reader: fmt.Sprint("at-", i)}); err != nil {
+		o := client.RenderOptions{Reader: fmt.Sprint("at-", i), Optional: client.Optional(client.AnyName)}
+		if _, err := store.Render(t.Context(), "pay", o); err != nil {
 			t.Fatal(err)
 		}
 	}

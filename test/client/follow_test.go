@@ -124,8 +124,10 @@ func newFollowFixture(t *testing.T) *followFixture {
 func (f *followFixture) follow(apply func(*client.Document) error) {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	o := client.FollowOptions{
-		RenderOptions: client.RenderOptions{Prefix: "app/", Overlays: client.Overlay("prod/"), Reader: "a"},
-		Logger:        slog.New(slog.NewTextHandler(&f.log, nil)),
+		RenderOptions: client.RenderOptions{
+			Prefix: "app/", Overlays: client.Overlay("prod/"), Optional: client.Optional(client.AnyName), Reader: "a",
+		},
+		Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
 	}
 	var following sync.WaitGroup
 	following.Go(func() {

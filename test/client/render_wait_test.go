@@ -56,6 +56,7 @@ func TestWaitRenderOutlastsTimeoutsAndFailures(t *testing.T) {
 	defer c.Close()
 	put("base/x", strings.Repeat("1", 2000))
 	o, etag := client.RenderOptions{Prefix: "base/", Overlays: client.Overlay("z/", "a&b/")}, ""
+	o.Optional = client.Optional("z/", "a&b/")
 	for i := range 2 {
 		got, err := c.WaitRender(ctx, "pay", o, etag)
 		want, _ := plain.Render(ctx, "pay", o) // The ETag must not depend on gzip.

@@ -42,6 +42,7 @@ func (n *node) expectRecordedReads(dir string, atLeast int) {
 	for i := range exchanges {
 		addCharset(exchanges[i])
 		correctRender(&exchanges[i])
+		markOptional(&exchanges[i].Request)
 	}
 	for _, difference := range n.replay(exchanges) {
 		n.t.Error(difference)

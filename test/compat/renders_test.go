@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/url"
 	"path/filepath"
 	"regexp"
@@ -54,6 +55,15 @@ func correctRender(e *exchange) {
 	if !bytes.Equal(corrected, e.Answer.Bytes) {
 		e.Answer.Bytes, e.oldETag = corrected, e.Answer.Header["ETag"]
 		delete(e.Answer.Header, "ETag")
+	}
+}
+
+// markOptional takes the changelog's upgrade step for a recorded render of the empty layer none/.
+func markOptional(r *request) {
+	if strings.HasPrefix(r.Path, "/v1/render/") && strings.Contains(r.Path, "=none/") {
+		marked := headers{"Conclave-Optional": "none/"}
+		maps.Copy(marked, r.Header)
+		r.Header = marked
 	}
 }
 

@@ -182,7 +182,8 @@ func findAbsentLayers(
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(absent, func(layer string) bool { return slices.Contains(release.Layers.List(), layer) }), nil
+	recorded := release.Layers.List()
+	return slices.DeleteFunc(absent, func(layer string) bool { return slices.Contains(recorded, layer) }), nil
 }
 
 // render has a node render the source. It rejects reserved variable names, such as LD_PRELOAD. Nodes check those

@@ -136,6 +136,18 @@ func TestAChannelMayGoBackToContentWithFewerFiles(t *testing.T) {
 	}
 }
 
+func TestDeletedOverlayFileIsDelivered(t *testing.T) {
+	o := &observed{export: new(v1.ConfigExport)}
+	o.export.Spec.Source = v1.ExportSource{Prefix: "base/", Overlays: []string{"prod/"}}
+	o.export.Spec.Source.Keys = []string{"a"}
+	// 0.13.0 has written these fields.
+	o.export.Status = v1.ConfigExportStatus{FilledOverlays: []string{"prod/"}, Sources: []string{"base/a", "prod/a"}}
+	o.stable.content = content{files: files{"a": "1"}, keyCounts: []int{1, 0}, sources: []string{"base/a"}}
+	if d := decideAlone(o).delivery; d.object == nil || d.ready.Reason != v1.ReasonSynced || d.status.Sources != nil {
+		t.Errorf("got %+v, want a write, Synced and no sources", d)
+	}
+}
+
 func TestASecretKeepsNoPlainDigestOfItsConfigMap(t *testing.T) {
 	o := &observed{
 		digestKey: []byte("key"),

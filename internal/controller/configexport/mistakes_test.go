@@ -17,7 +17,7 @@ func TestUnmatchedNameChangesNothing(t *testing.T) {
 		content content
 	}{
 		`The overlays ["prd/"] have no keys`: {
-			v1.ExportSource{Overlays: []string{"prd/"}}, content{keyCounts: []int{1, 0}, absentOverlays: []string{"prd/"}},
+			v1.ExportSource{Overlays: []string{"prd/"}}, content{keyCounts: []int{1, 0}, absentLayers: []string{"prd/"}},
 		},
 		`No layer has the keys ["b.yml"]`: {
 			v1.ExportSource{
@@ -41,8 +41,10 @@ func TestUnmatchedNameChangesNothing(t *testing.T) {
 		expect("at first", v1.ReasonSourceEmpty, false)
 		o.export.Status.PreviousDigest = c.content.files.digest()
 		expect("in a rollback", v1.ReasonSourceEmpty, true)
-		o.export.Spec.Fallback = true
-		expect("for an agent's fallback", v1.ReasonSynced, true)
+		o.export.Status.PreviousDigest, o.export.Spec.Fallback = "", true
+		expect("for an agent's fallback", v1.ReasonSourceEmpty, false)
+		o.export.Spec.Source.Optional = []string{"prd/", "b.yml"}
+		expect("if it is optional", v1.ReasonSynced, true)
 	}
 }
 

@@ -47,11 +47,13 @@ func withoutOptional(source *v1.ExportSource, names []string) []string {
 	if slices.Contains(source.Optional, store.AnyName) {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(source.Optional, name) })
+	isOptional := func(name string) bool { return slices.Contains(source.Optional, name) }
+	return slices.DeleteFunc(slices.Clone(names), isOptional)
 }
 
 func emptyPrefixProblem(prefix string) configsync.ConditionReason {
-	return configsync.Reasonf(v1.ReasonSourceEmpty, "Prefix %q has no keys to export. Write some, or correct spec.source.", prefix)
+	return configsync.Reasonf(v1.ReasonSourceEmpty, "Prefix %q has no keys to export. Write some, or correct spec.source.",
+		prefix)
 }
 
 // emptyContentProblem returns why the content has nothing to export, or the zero value.

@@ -48,10 +48,12 @@ func TestExportOfChannelLayers(t *testing.T) {
 
 	s.drop(s.pay, "app/prod/a.json")
 	s.forceRollout(true)
-	s.awaitData(s.await(files, "SourceEmpty", `Overlay "app/prod/" was emptied`), "db.prod")
-	s.awaitData(s.await(dotenv, "SourceEmpty", `"app/prod/a.json" was deleted`), "db.prod")
+	s.awaitData(files, "localhost")
+	s.awaitData(dotenv, "localhost")
 	s.release(true, "app/prod/a.json", `{"host": "db.prod"}`)
 	// awaitIdle counts the writes for all exports, so each must have seen this release by then.
+	s.awaitData(files, "db.prod")
+	s.awaitData(dotenv, "db.prod")
 	s.await(files, "Synced")
 	s.await(dotenv, "Synced")
 	s.await(s.export(s.pay, "typo", "source: {channel: live, keys: [b.json]}"), "SourceEmpty", "in channel live")

@@ -135,13 +135,13 @@ func TestExportOfFiles(t *testing.T) {
 		Keys:     store.Keys("app.json", "app.Production.json"),
 	}.Source(s.pay)))
 
-	eventually(t, "prod/", func() string { return s.field(env, "status.sources") })
 	s.drop(s.pay, "prod/app.Production.json")
-	s.awaitData(s.await(env, "SourceEmpty", "prod/app.Production.json"), "Db__Pool:32")
+	s.awaitData(s.await(env, "SourceEmpty", "app.Production.json"), "Db__Pool:32")
 	s.put(s.pay, "prod/app.Production.json", "{}")
 	s.awaitData(s.await(env, "Synced"), "Db__Pool:8")
 	s.drop(s.pay, "prod/app.Production.json")
 	s.await(env, "SourceEmpty")
+	s.await(s.export(s.pay, "env", settings+", optional: [app.Production.json]}, format: Env"), "Synced")
 	s.await(s.export(s.pay, "env", layers+", keys: [app.json]}, format: Env"), "Synced")
 
 	s.put(s.pay, "base/app.yaml", "a: 1\n---\nspring.config.activate.on-profile: eu\nb: 2\n")

@@ -226,9 +226,9 @@ test("Environments and Effective show a render's warnings", async (t) => {
   }
 });
 
-test('an environment that inherits a file or adds one gets no warning, but a layer without keys does', async (t) => {
+test('an environment that inherits a file or adds one gets no warning, but a layer without keys fails', async (t) => {
   await commit(cluster, 'inherits', { 'base/app.yaml': 'pool: 8\n', 'prod/app.yaml': 'pool: 32\n', 'staging/debug.yaml': 'trace: true\n' });
-  const page = await visit(t, '#/environments/inherits/');
+  const page = await visit(t, '#/environments/inherits/', { failedRequests: /404/ });
   await row(page, 'pool');
   await row(page, 'trace');
   assert.doesNotMatch(await page.getByRole('main').textContent(), /Warning/);
@@ -238,8 +238,8 @@ test('an environment that inherits a file or adds one gets no warning, but a lay
     assert.doesNotMatch(await page.getByRole('main').textContent(), /Warning/);
   }
   await go(page, '#/effective/inherits/?env=base/,staging/,prdo/&key=app.yaml');
-  await see(page, 'overlay "prdo/" has none of the requested files');
-  assert.equal(await page.locator('.notice p').count(), 1);
+  await see(page, 'overlay "prdo/" matches no key');
+  assert.equal(await page.locator('.effective').count(), 0);
 });
 
 test('long layers are read by the page, and no key seems absent', async (t) => {

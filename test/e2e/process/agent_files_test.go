@@ -15,7 +15,7 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
-func TestAgentMergesAKeyAndRejectsALostSource(t *testing.T) {
+func TestAgentMergesAKeyAndOutlastsAnEmptyOverlay(t *testing.T) {
 	runInParallel(t)
 	c := startCluster(t, 1)
 	c.setKey("app/app.yaml", "db:\n  pool: 8\n  host: dev\n")
@@ -25,7 +25,7 @@ func TestAgentMergesAKeyAndRejectsALostSource(t *testing.T) {
 	a.start()
 	a.awaitFile("starts", "32 dev\n")
 	c.mustCall("DELETE /v1/kv/e2e/prod/app.yaml", "")
-	a.awaitStatus("was deleted")
+	a.awaitStatus("matches no key")
 	c.setKey("prod/app.yaml", "db: {pool: 64}\n")
 	a.awaitFile("starts", "32 dev\n64 dev\n")
 

@@ -147,7 +147,7 @@ func TestAgentWithLayersReleasesAndFallback(t *testing.T) {
 	c.setKey("prod/a", "new")
 	live.awaitFile("seen", "a=prod\na=new\n")
 	c.mustCall("DELETE /v1/kv/e2e/prod/a", "")
-	live.awaitStatus("was emptied")
+	live.awaitStatus("matches no key")
 	pinned := c.newAgent(append(flags, "--release=v1")...)
 	pinned.start()
 	pinned.awaitFile("out", "a=prod\n")

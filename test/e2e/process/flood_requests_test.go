@@ -87,6 +87,7 @@ func largestQuestions() []flood {
 func largestReads(before floodRevisions) []flood {
 	const lines, gzip = "Accept: application/x-ndjson\r\n", "Accept-Encoding: gzip\r\n"
 	const key, keys, render = "GET /v1/kv/{namespace}/{key}", "GET /v1/keys/{namespace}", "GET /v1/render/{namespace}"
+	const optional = "Conclave-Optional: *\r\n"
 	const watch, diff = "GET /v1/watch/{namespace}", "GET /v1/diff/{namespace}"
 	batch := func(item func(int) string) string { return padded(`{"items":[`+joined(256, item)+`]}`, 1<<20) }
 	return []flood{
@@ -103,25 +104,28 @@ func largestReads(before floodRevisions) []flood {
 			body: `{"items":[` + joined(256, func(int) string { return `{"namespace":"many","prefix":""}` }) + `]}`},
 		{route: "POST /v1/batch", variant: "large body", target: "/v1/batch",
 			body: batch(func(i int) string { return fmt.Sprintf(`{"namespace":"long","key":%q}`, longKey(i)) })},
-		{route: render, variant: "many keys", target: "/v1/render/many?overlay={n}/&explain=1", header: gzip},
-		{route: render, variant: "large value", target: "/v1/render/docs?prefix=json/&overlay={n}/&format=yaml"},
+		{route: render, variant: "many keys", target: "/v1/render/many?overlay={n}/&explain=1", header: gzip + optional},
+		{route: render, variant: "large value", target: "/v1/render/docs?prefix=json/&overlay={n}/&format=yaml",
+			header: optional},
 		{
 			route:   render,
 			variant: "merged YAML",
 			target:  "/v1/render/files?overlay={n}/&key=0.yaml&key=1.yaml",
+			header:  optional,
 			refusal: "memory_full overloaded",
 		},
 		{
 			route:   render,
 			variant: "variables",
 			target:  "/v1/render/files?overlay={n}/&key=0.yaml&key=1.yaml&key=2.toml&key=3.properties&format=env",
+			header:  optional,
 			refusal: "memory_full overloaded",
 		},
 		{
 			route:   render,
 			variant: "tree",
 			target:  "/v1/render/e2e?prefix=fill/&overlay={n}/&format=tree" + largestTree(),
-			header:  gzip,
+			header:  gzip + optional,
 		},
 		{
 			route:   render,
@@ -130,7 +134,7 @@ func largestReads(before floodRevisions) []flood {
 			header:  "If-None-Match: \"0\"\r\n",
 		},
 		{route: render, variant: "new readers", target: "/v1/render/long?prefix={n}" + strings.Repeat("p", 480),
-			header: "Conclave-Reader: " + strings.Repeat("r", 253) + "\r\n"},
+			header: "Conclave-Reader: " + strings.Repeat("r", 253) + "\r\n" + optional},
 		{route: "GET /v1/readers/{namespace}", target: "/v1/readers/long?limit=1000"},
 		{route: watch, variant: "state", target: "/v1/watch/e2e?initial=1"},
 		{route: watch, variant: "large revisions", target: fmt.Sprint("/v1/watch/many?from=", before.many)},

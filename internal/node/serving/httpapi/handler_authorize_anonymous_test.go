@@ -53,8 +53,8 @@ func readsOf(folder, name, channel string) []request {
 		"render/pay?prefix={folder}&channel={channel}", "watch/pay?initial=1&prefix={folder}",
 		"diff/pay?from=0&prefix={folder}", "diff/pay?from=0&to-release=v1&prefix={folder}",
 	} {
-		reads = append(reads,
-			getOf("/v1/"+strings.NewReplacer("{folder}", folder, "{name}", name, "{channel}", channel).Replace(target)))
+		target = strings.NewReplacer("{folder}", folder, "{name}", name, "{channel}", channel).Replace(target)
+		reads = append(reads, getOf("/v1/"+target, "Conclave-Optional: demo/none/"))
 	}
 	return reads
 }

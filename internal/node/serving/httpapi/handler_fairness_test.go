@@ -58,7 +58,8 @@ func TestStalledReadersGiveWayToOtherRenders(t *testing.T) {
 	var stalled []*http.Response
 	for i := range 20 { // The default cache holds at most 15 of these documents.
 		reader := dial(t, address)
-		reader.sendText(t, fmt.Sprintf("GET /v1/render/pay?prefix=large/&overlay=%d/ HTTP/1.1\r\nHost: localhost\r\n\r\n", i))
+		reader.sendText(t, fmt.Sprintf("GET /v1/render/pay?prefix=large/&overlay=%d/ HTTP/1.1\r\nHost: localhost\r\n%s\r\n\r\n",
+			i, anyOptional))
 		response, err := http.ReadResponse(reader.Reader, nil)
 		if err != nil {
 			t.Fatal(err)

@@ -139,7 +139,7 @@ func FuzzRead(f *testing.F) {
 			return // no query
 		}
 		for _, path := range []string{"/v1/kv/pay/a", "/v1/keys/pay", "/v1/render/pay"} {
-			q := request{method: "GET", target: path + "?" + query, header: []string{"Accept: " + accept}}
+			q := request{method: "GET", target: path + "?" + query, header: []string{"Accept: " + accept, anyOptional}}
 			if strings.Contains(query, "session") {
 				return // it may take its time
 			}

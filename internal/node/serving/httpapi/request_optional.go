@@ -23,14 +23,16 @@ func readOptional(header http.Header, query url.Values) (required rendercache.Na
 		return rendercache.AllNames, nil, nil
 	}
 	if len(list) > maxQueryBytes {
-		return 0, nil, problem.Malformed.Because("%s has %d bytes; the limit is %d", optionalHeader, len(list), maxQueryBytes)
+		return 0, nil, problem.Malformed.Because("%s has %d bytes; the limit is %d",
+			optionalHeader, len(list), maxQueryBytes)
 	}
 	required = rendercache.AllNames
 	layers := append([]string{query.Get("prefix")}, query["overlay"]...)
 	for item := range strings.SplitSeq(list, ",") {
 		name, err := url.PathUnescape(strings.TrimSpace(item))
 		if err != nil {
-			return 0, nil, problem.Malformed.Because("%s: %.80q is not percent-encoded; write %% as %%25", optionalHeader, item)
+			return 0, nil, problem.Malformed.Because("%s: %.80q is not percent-encoded; write %% as %%25",
+				optionalHeader, item)
 		}
 		if name == client.AnyName {
 			required = 0

@@ -63,7 +63,7 @@ func TestCompressedRepliesEqualPlainOnes(t *testing.T) {
 			target, accept, vary string
 			compressed           bool
 		}{
-			{"/v1/render/pay", "*/*", "Accept-Encoding", keys >= 30},
+			{"/v1/render/pay", "*/*", "Accept-Encoding, Conclave-Optional", keys >= 30},
 			{"/v1/keys/pay?values=1&limit=1000", "*/*", "Accept, Accept-Encoding", keys >= 300},
 			{"/v1/keys/pay?values=1", "application/x-ndjson", "Accept, Accept-Encoding", keys >= 30},
 			{"/v1/keys/pay?values=1&limit=1000", compactPageType, "Accept, Accept-Encoding", keys >= 300},
@@ -105,7 +105,7 @@ func TestConditionsWorkAcrossEncodings(t *testing.T) {
 		got := ask("Accept-Encoding: "+c.accept, "If-None-Match: "+c.known)
 		got.want(t, 304, "")
 		got.wantHeader(t, map[string]string{
-			"Etag": c.want, "Vary": "Accept-Encoding", "Content-Encoding": "", "Conclave-Keys": "1",
+			"Etag": c.want, "Vary": "Accept-Encoding, Conclave-Optional", "Content-Encoding": "", "Conclave-Keys": "1",
 		})
 	}
 	ask("If-Match: "+zipped).want(t, 200, "-")

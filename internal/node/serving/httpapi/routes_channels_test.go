@@ -52,7 +52,7 @@ func TestOnlySelectedReadersGetTheCandidate(t *testing.T) {
 		got := a.do(getOf(liveRender, reader))
 		got.wantHeader(t, map[string]string{
 			"Conclave-Release": release, "Conclave-Revision": fmt.Sprint(a.store.Revision()),
-			"Vary": "Accept-Encoding, Conclave-Reader, Conclave-Reader-Facts",
+			"Vary": "Accept-Encoding, Conclave-Optional, Conclave-Reader, Conclave-Reader-Facts",
 		})
 		if strings.Contains(got.body, "2") != strings.Contains(release, "candidate") {
 			t.Errorf("%s got %s from %s, want the value 2 from the candidate and from no other release",

@@ -81,10 +81,11 @@ func TestACheckPredictsTheWriteAndTheRender(t *testing.T) {
 		if brief(got) != c.want || a.fake.proposals != before {
 			t.Errorf("%.200s:\n got %s\nwant %s", c.body, brief(got), c.want)
 		}
+		render := getOf("/v1/render/pay?prefix=app/", anyOptional)
 		if applied := a.do(txnPost(c.body)).status == 200; applied != got.Accepted {
 			t.Errorf("%.200s: the check says accepted: %v, but the transaction applied: %v; want the same",
 				c.body, got.Accepted, applied)
-		} else if renders := a.do(getOf("/v1/render/pay?prefix=app/")).status == 200; applied && renders != got.OK() {
+		} else if renders := a.do(render).status == 200; applied && renders != got.OK() {
 			t.Errorf("%.200s: the check says OK: %v, but the render succeeds: %v; want the same", c.body, got.OK(), renders)
 		}
 	}

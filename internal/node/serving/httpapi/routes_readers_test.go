@@ -95,9 +95,10 @@ func TestReadersNeedTheRightToReadThePrefix(t *testing.T) {
 	if rows, _ := table.Size(); rows != 0 {
 		t.Fatalf("refused requests left %d rows, want none", rows)
 	}
-	a.do(as(adminToken, getOf("/v1/render/pay?prefix=db/", "Conclave-Reader: hidden-reader"))).want(t, 200, "{}\n")
-	a.do(as(adminToken, getOf("/v1/render/pay?prefix=hidden-layer/&overlay=app/", "Conclave-Reader: layered"))).want(t,
-		200, "{}\n")
+	for name, query := range map[string]string{"hidden-reader": "db/", "layered": "hidden-layer/&overlay=app/"} {
+		render := getOf("/v1/render/pay?prefix="+query, "Conclave-Reader: "+name, anyOptional)
+		a.do(as(adminToken, render)).want(t, 200, "{}\n")
+	}
 	a.app(getOf("/v1/readers/pay?prefix=db/")).wantProblem(t, 403, "forbidden")
 	a.app(getOf("/v1/readers/pay")).wantProblem(t, 403, "forbidden")
 	a.do(getOf("/v1/readers/pay?prefix=app/")).wantProblem(t, 401, "unauthenticated")

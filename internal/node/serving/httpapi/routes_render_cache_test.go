@@ -102,7 +102,8 @@ func (h *cacheHistory) save() {
 }
 
 func (h *cacheHistory) target() string {
-	return h.pick(layered, layered+"&explain=true", layered+"&format=env", "/v1/render/pay?prefix=base/") +
+	return h.pick(layered, layered+"&explain=true", layered+"&format=env", layered+"&key=b&key=c",
+		"/v1/render/pay?prefix=base/") +
 		h.pick("", "", "", "&release=r", fmt.Sprint("&revision=", max(1, h.store.Revision()&^3)))
 }
 
@@ -135,7 +136,8 @@ func TestACachedAnswerEqualsAFreshOne(t *testing.T) {
 				seen[kind]++
 			}
 			for range h.IntN(6) {
-				q := getOf(h.target(), "Accept-Encoding: "+h.pick("gzip", "identity"))
+				q := getOf(h.target(), "Accept-Encoding: "+h.pick("gzip", "identity"),
+					"Conclave-Optional: "+h.pick("*", "*", "eu/", "none/"))
 				if tag := tags[q.target]; tag != "" && h.IntN(2) == 0 {
 					q.header = append(q.header, "If-None-Match: "+tag)
 				}
@@ -180,11 +182,11 @@ func TestWritesElsewhereCauseNoRender(t *testing.T) {
 		a.put("eu/a", "1")
 		for range 2 {
 			elsewhere()
-			a.do(getOf(layered)).want(t, 200, `{"a":"1"}`+"\n")
+			a.do(getOf(layered, anyOptional)).want(t, 200, `{"a":"1"}`+"\n")
 		}
 		elsewhere()
 		a.remove("eu/a")
-		a.do(getOf(layered)).want(t, 200, "{}\n")
+		a.do(getOf(layered, anyOptional)).want(t, 200, "{}\n")
 		if renders := a.handler.Load().Renders; renders != int64(2*i+2) {
 			t.Fatalf("%+v: %d renders, want %d", c, renders, 2*i+2)
 		}
@@ -197,10 +199,10 @@ func TestAChangeIsRenderedAndCompressedOnceFor5000Waiters(t *testing.T) {
 		for i := range 2000 {
 			a.put(fmt.Sprint("base/", i), "1")
 		}
-		known := "If-None-Match: " + a.do(getOf(layered, withGzip)).header.Get("ETag")
+		known := "If-None-Match: " + a.do(getOf(layered, withGzip, anyOptional)).header.Get("ETag")
 		var waiters []*pendingPoll
 		for range 5000 {
-			waiters = append(waiters, a.poll(layered+"&wait=60s", known, withGzip))
+			waiters = append(waiters, a.poll(layered+"&wait=60s", known, withGzip, anyOptional))
 		}
 		a.put("eu/7", "2")
 		first := <-waiters[0].answer
@@ -221,7 +223,7 @@ func TestADocumentMatchesItsRevisionDuringWrites(t *testing.T) {
 	for range 8 {
 		all.Go(func() {
 			for range 500 {
-				before, got := a.store.Revision(), a.do(getOf(layered))
+				before, got := a.store.Revision(), a.do(getOf(layered, anyOptional))
 				var revision uint64
 				if _, err := fmt.Sscan(got.header.Get("Conclave-Revision"), &revision); err != nil || revision < before {
 					t.Errorf("Conclave-Revision = %d (%v), want at least %d", revision, err, before)
@@ -248,7 +250,8 @@ func TestCachesAndWaitersKeepNoReplacedState(t *testing.T) {
 		if _, err := a.store.MakeRelease(t.Context(), config.MakeRelease{Namespace: "pay", Name: "r"}); err != nil {
 			t.Fatal(err)
 		}
-		p := a.poll(layered+"&wait=60s", "If-None-Match: "+a.do(getOf(layered+"&release=r")).header.Get("ETag"))
+		known := "If-None-Match: " + a.do(getOf(layered+"&release=r", anyOptional)).header.Get("ETag")
+		p := a.poll(layered+"&wait=60s", known, anyOptional)
 		before := liveHeapBytes()
 		a.fake.state.Discard()
 		if freed := before - liveHeapBytes(); freed < 3<<20 || !p.waiting() || a.handler.RenderedBytes() == 0 {

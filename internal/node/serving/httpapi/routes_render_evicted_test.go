@@ -29,7 +29,8 @@ func newEvictionAPI(t *testing.T) *api {
 // evictBodies renders other documents that exceed the cache of newEvictionAPI.
 func (a *api) evictBodies() {
 	for i := range 5 {
-		a.do(as(adminToken, getOf(fmt.Sprintf("/v1/render/pay?prefix=filler/&overlay=%d/", i)))).want(a.t, 200, "-")
+		filler := getOf(fmt.Sprintf("/v1/render/pay?prefix=filler/&overlay=%d/", i), anyOptional)
+		a.do(as(adminToken, filler)).want(a.t, 200, "-")
 	}
 }
 

@@ -18,10 +18,10 @@ func TestAKeyIsRenderedAsAFile(t *testing.T) {
 	first := a.put("base/app.yaml", "z:   1 # c\na: 2\n")
 	a.do(jsonPut("/v1/releases/pay/r", `{"prefix":""}`)).want(t, 201, "-")
 	a.put("prod/app.yaml", "z: 3\n")
-	a.do(getOf(fmt.Sprint(mergedFile, "&revision=", first))).want(t, 200, "z:   1 # c\na: 2\n")
+	a.do(getOf(fmt.Sprint(mergedFile, "&revision=", first), anyOptional)).want(t, 200, "z:   1 # c\na: 2\n")
 	a.put("prod/ä,.env", "A=4\n")
 	base := a.serve()
-	ask := func(query string) reply { return send(t, base, getOf(mergedFile+query)) }
+	ask := func(query string) reply { return send(t, base, getOf(mergedFile+query, "Conclave-Optional: prod/")) }
 	got := ask("&key=%C3%A4,.env")
 	got.want(t, 200, "z: 3 # c\na: 4\n")
 	got.wantHeader(t, map[string]string{

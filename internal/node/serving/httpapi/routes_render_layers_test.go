@@ -20,7 +20,7 @@ func TestLayersAreReadAtOneRevisionAndExplained(t *testing.T) {
 	a.put("base/b", "1")
 	a.app(request{method: "PUT", target: "/v1/kv/pay/prod/b", body: "2"})
 	base := a.serve()
-	ask := func(query string) reply { return send(t, base, as(appToken, getOf(layered+query))) }
+	ask := func(query string) reply { return send(t, base, as(appToken, getOf(layered+query, anyOptional))) }
 	got := ask("")
 	got.want(t, 200, `{"a":"1","b":"2"}`+"\n")
 	got.wantHeader(t, map[string]string{"Conclave-Keys": "2,1,0"})
@@ -41,7 +41,8 @@ func TestAWaitCoversEveryOverlayWithOneWatch(t *testing.T) {
 		a := newAPI(t, func(o *config.StoreOptions, _ *httpapi.Options) { o.MaxWatches = 1 })
 		target := "/v1/render/pay?prefix=" + strings.Join(strings.Split("012345678", ""), "&overlay=")
 		for layer := range 9 {
-			p := a.poll(target+"&wait=60s", "If-None-Match: "+a.do(getOf(target)).header.Get("ETag"))
+			known := "If-None-Match: " + a.do(getOf(target, anyOptional)).header.Get("ETag")
+			p := a.poll(target+"&wait=60s", known, anyOptional)
 			a.put(fmt.Sprint(layer, "/a"), fmt.Sprint(layer))
 			if synctest.Wait(); p.waiting() {
 				t.Fatalf("the poll still waits after a change in layer %d, want it answered", layer)
@@ -86,7 +87,7 @@ func TestARemadeReleaseOfTheSameRevisionIsRenderedAgain(t *testing.T) {
 	remake := func(prefix string) reply {
 		a.do(deleteOf("/v1/releases/pay/r"))
 		a.do(jsonPut("/v1/releases/pay/r", fmt.Sprintf(`{"prefix":%q,"revision":%d}`, prefix, revision))).want(t, 201, "-")
-		return a.do(getOf(layered + "&release=r"))
+		return a.do(getOf(layered+"&release=r", anyOptional))
 	}
 	for range 2 {
 		remake("").want(t, 200, `{"a":"2"}`+"\n")

@@ -50,7 +50,7 @@ func TestAPrefixIsRenderedInEachFormatWithItsType(t *testing.T) {
 		head.wantHeader(t, map[string]string{"Etag": got.header.Get("ETag"), "Content-Length": fmt.Sprint(len(want[0]))})
 	}
 	for format, want := range map[string]string{"json": "{}\n", "yaml": "{}\n", "env": ""} {
-		send(t, base, request{method: "GET", target: "/v1/render/none?format=" + format}).want(t, 200, want)
+		send(t, base, getOf("/v1/render/none?format="+format, anyOptional)).want(t, 200, want)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestTheTagOfARenderedPrefixChangesExactlyWhenItsBytesDo(t *testing.T) {
 	tags := map[string]string{}
 	readOnce := func(query string) {
 		t.Helper()
-		got := send(t, base, request{method: "GET", target: "/v1/render/pay?prefix=api/" + query})
+		got := send(t, base, getOf("/v1/render/pay?prefix=api/"+query, anyOptional))
 		got.want(t, 200, "-")
 		tag := got.header.Get("ETag")
 		for otherTag, other := range tags {
@@ -73,7 +73,7 @@ func TestTheTagOfARenderedPrefixChangesExactlyWhenItsBytesDo(t *testing.T) {
 		send(t, base, request{
 			method: "GET",
 			target: "/v1/render/pay?prefix=api/" + query,
-			header: []string{"If-None-Match: " + tag},
+			header: []string{"If-None-Match: " + tag, anyOptional},
 		}).want(t, 304, "")
 	}
 	for _, change := range []func(){

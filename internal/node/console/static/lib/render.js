@@ -2,9 +2,10 @@
 import { request } from './http.js';
 
 /**
- * The parameters of a render. `keys` names files; if it is empty, the document has all keys.
+ * The parameters of a render. `keys` names files; if it is empty, the document has all keys. `optional`
+ * names the layers that may have no keys, or has '*' for all.
  * @typedef {{namespace: string, layers: string[], keys: string[], format?: string, profile?: string,
- *   channel?: string, release?: string}} RenderRequest
+ *   channel?: string, release?: string, optional?: string[]}} RenderRequest
  */
 /** @typedef {{field: string, key: string, revision: number, by?: string, deleted?: boolean}} Source */
 
@@ -26,12 +27,18 @@ function pathOf(renderRequest) {
   return query ? `${path}?${query}` : path;
 }
 
+/** Returns a render's request headers. @param {RenderRequest} renderRequest @returns {Record<string, string>} */
+function headersOf({ optional = [] }) {
+  return optional.length > 0 ? { 'Conclave-Optional': optional.map(encodeURIComponent).join(',') } : {};
+}
+
 /**
  * Fetches a merged document. `keyCounts` has the number of keys from each layer, such as "3,0".
  * @param {RenderRequest} renderRequest
  */
 export async function readDocument(renderRequest) {
-  const { body, revision, headers, warnings } = await request(pathOf(renderRequest), { raw: true });
+  const { body, revision, headers, warnings } = await request(pathOf(renderRequest),
+    { raw: true, headers: headersOf(renderRequest) });
   return {
     bytes: /** @type {Uint8Array<ArrayBuffer>} */ (body), revision, warnings,
     etag: headers.get('ETag'), type: headers.get('Content-Type') ?? '', keyCounts: headers.get('Conclave-Keys') ?? '',
@@ -43,11 +50,10 @@ export async function readDocument(renderRequest) {
  * file or add one.
  * @param {RenderRequest} renderRequest
  * @param {{warnings: string[], keyCounts: string}} rendered
- * @param {string[]} emptyLayers have no key at all. They may be misspelled, so they keep their warnings.
  */
-export async function relevantWarnings(renderRequest, { warnings, keyCounts }, emptyLayers) {
+export async function relevantWarnings(renderRequest, { warnings, keyCounts }) {
   const counts = keyCounts.split(',');
-  const layers = renderRequest.layers.filter((layer, i) => counts[i] !== '0' || emptyLayers.includes(layer));
+  const layers = renderRequest.layers.filter((_, i) => counts[i] !== '0');
   const someLackTheFiles = renderRequest.keys.length > 0 && layers.length > 0
     && layers.length < renderRequest.layers.length;
   // Render again without the layers that lack the files, so that only the other warnings remain.
@@ -62,8 +68,8 @@ export async function relevantWarnings(renderRequest, { warnings, keyCounts }, e
  */
 export async function readSources(renderRequest, revision) {
   // Ask at the document's revision, so that the sources match it. A release never changes, and needs no revision.
-  return (await request(pathOf(renderRequest),
-    { query: { explain: 'true', revision: (!renderRequest.release && revision) || undefined } })).body.fields;
+  const query = { explain: 'true', revision: (!renderRequest.release && revision) || undefined };
+  return (await request(pathOf(renderRequest), { query, headers: headersOf(renderRequest) })).body.fields;
 }
 
 /** Quotes a word for a POSIX shell. @param {string} word */

@@ -20,7 +20,7 @@ import { servedDiffCard } from './running.js';
 /**
  * The page around the card. Its environments (`stacks`), in the folder `root`, give the layers their colours. `file`
  * is the download's name.
- * @typedef {{root: string, stacks: Stack[], emptyLayers: string[], file: string}} Place
+ * @typedef {{root: string, stacks: Stack[], file: string}} Place
  */
 /**
  * @typedef {object} MergedDocument
@@ -53,7 +53,7 @@ export function documentCard(request, signal, place) {
     try {
       const { revision, ...rendered } = await readDocument(request);
       const sources = await sourcesOrMessage(request, revision, rendered.bytes.length);
-      const warnings = await relevantWarnings(request, rendered, place.emptyLayers);
+      const warnings = await relevantWarnings(request, rendered);
       bytes = rendered.bytes;
       const fits = bytes.length <= MAX_SHOWN_BYTES;
       const text = fits ? new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes) : undefined;
@@ -142,7 +142,7 @@ export function servedDocumentDiffs(request, signal, readChannels) {
    * @param {string} [release]
    */
   async function render(release) {
-    const rendered = await readDocument({ ...request, release }).catch(documentProblem);
+    const rendered = await readDocument({ ...request, release, optional: ['*'] }).catch(documentProblem);
     if (rendered instanceof Problem) return undefined;
     return { type: rendered.type, ...valueFrom(rendered.bytes) };
   }

@@ -57,7 +57,7 @@ export function effectiveView(context) {
  * @property {string} root the folder that holds the environments: for app/prod/db, it is app/
  * @property {Stack[]} stacks all environments in `root`
  * @property {Stack} layers this environment, which is one of `stacks`
- * @property {string[]} emptyLayers its layers without any key
+ * @property {string[]} optional its layers that may have no keys
  * @property {string[]} names its first keys, relative to their layers, without the paired overlays
  * @property {Map<string, string | undefined>} formats the node's format for those names, and for the URL's
  * @property {Pair[] | undefined} pairs its files that have an overlay with another name, unless they are unknown
@@ -86,20 +86,33 @@ async function readEnvironment(context) {
     return entries.map(({ key }) => key.slice(prefix.length));
   }));
   const emptyLayers = layers.filter((_, i) => namesByLayer[i].length === 0);
+  const optional = await optionalLayers(context, layers, emptyLayers);
   const pairs = await readPairs(namespace, layers);
   const overlays = new Set(pairs?.flatMap((pair) => pair.names.slice(1)));
   const names = [...new Set(namesByLayer.flat())].filter((name) => !overlays.has(name)).sort();
   const asked = [...names, ...query.getAll('key')];
   const values = await readEffective(namespace, layers, asked.map((name) => ({ name })));
   const formats = new Map(asked.map((name, i) => [name, values[i].format]));
-  return { root, stacks, layers, emptyLayers, names, formats, pairs };
+  return { root, stacks, layers, optional, names, formats, pairs };
+}
+
+/**
+ * Returns the empty layers that a channel declares, which fail no reader of that channel. Any other empty layer may be
+ * misspelled, so the page shows the render's error. If all are empty, the page says that instead.
+ * @param {Context} context @param {Stack} layers @param {string[]} emptyLayers
+ */
+async function optionalLayers(context, layers, emptyLayers) {
+  if (emptyLayers.length === 0) return [];
+  if (emptyLayers.length === layers.length) return ['*'];
+  const channels = await coveringChannels(context, layers);
+  return emptyLayers.filter((layer) => channels.some(({ policy }) => policy.layers?.includes(layer)));
 }
 
 /** Draws the controls, the document and the commands. @param {Context} context @param {Environment} environment */
 function page(context, environment) {
   const { namespace, signal, actions } = context;
-  const { root, stacks, layers, emptyLayers } = environment;
-  const chosen = chooseRequest(context, environment);
+  const { root, stacks, layers, optional } = environment;
+  const chosen = { ...chooseRequest(context, environment), optional };
   // The URL names only the base of a pair, so that it stays valid for another environment.
   const pair = environment.pairs?.find(({ names }) => names[0] === chosen.keys.join());
   const request = pair ? { ...chosen, keys: pair.names, profile: chosen.profile ?? pair.profile } : chosen;
@@ -117,7 +130,7 @@ function page(context, environment) {
     return channelsToOffer(await coveringChannels(context, layers), request, root);
   }
   const drawDocuments = () => h('div', { class: 'stack' }, servedDocumentDiffs(request, signal, servingChannels),
-    documentCard(request, signal, { root, stacks, emptyLayers, file }));
+    documentCard(request, signal, { root, stacks, file }));
 
   watchChanges(signal); // The workspace's watch reports only key changes.
   return [

@@ -2,13 +2,13 @@ package v1
 
 const (
 	// AnnotationEmptyLayers, on the ConfigChannel of an environment, lists the layers in which the ConfigSet declares no
-	// key, as a JSON array. The store's refusal of an empty layer doesn't apply to them.
+	// key, as a JSON array. If the store rejects a rollout only because these layers are empty, the operator forces it.
 	AnnotationEmptyLayers = "conclave.dev/empty-layers"
 	// AnnotationRetiredTime, on a ConfigChannel or ConfigExport, is when its ConfigSet stopped declaring it.
 	AnnotationRetiredTime = "conclave.dev/retired-time"
 )
 
-// Environment is one stage of a ConfigSet's rollouts. It gets the keys of base/, overridden by those of its own folder.
+// Environment is one stage of a ConfigSet's rollouts. It gets the keys of base/, and its own folder overrides them.
 type Environment struct {
 	// name is also the name of the environment's folder, which may be missing.
 	// +kubebuilder:validation:MaxLength=63
@@ -26,12 +26,12 @@ type Environment struct {
 	// +kubebuilder:validation:MaxItems=16
 	Restart []Workload `json:"restart,omitempty"`
 
-	// channel adjusts the environment's ConfigChannel, which follows that of the entry before it.
+	// channel adjusts the environment's ConfigChannel. It gets a shared change after the previous entry's channel.
 	// +optional
 	// +kubebuilder:default={}
 	Channel EnvironmentChannel `json:"channel,omitzero"`
 
-	// export adjusts the environment's ConfigExport. An entry with neither export nor restart gets none.
+	// export adjusts the environment's ConfigExport. An entry without export and restart gets only a channel.
 	// +optional
 	// +nullable
 	Export *EnvironmentExport `json:"export,omitempty"`
@@ -48,7 +48,7 @@ type EnvironmentChannel struct {
 	ChannelSettings `json:",inline"`
 }
 
-// The rules repeat those of ConfigExportSpec, so that the apply fails, and not the operator's later write.
+// These rules repeat ConfigExportSpec's rules. A mistake then fails the apply, instead of the operator's later write.
 
 // EnvironmentExport has the fields of a ConfigExport and its source that an environment may choose.
 //

@@ -85,11 +85,16 @@ func (s *configSet) storeHas(declared declaredKeys) bool {
 	return isSynced && s.hasObserved(declared.generation) && s.Status.AppliedDigest == declared.digest
 }
 
+// annotationRetiredTime marks the ConfigChannel of a removed environment. It is copied from api/v1.
+const annotationRetiredTime = "conclave.dev/retired-time"
+
 // configChannel is the part of a ConfigChannel that wait needs.
 type configChannel struct {
 	Metadata struct {
-		Name       string
-		Generation int64
+		Name              string
+		Generation        int64
+		DeletionTimestamp string
+		Annotations       map[string]string
 	}
 	Spec struct {
 		Prefix string
@@ -104,7 +109,8 @@ type configChannel struct {
 // mayBeMeantFor reports whether a ConfigChannel seems to be for a prefix, although the operator hasn't matched them. It
 // may be too new for that, or misspelled.
 func (c *configChannel) mayBeMeantFor(prefix string) bool {
-	if c.Status.Stable != "" && c.Status.ObservedGeneration == c.Metadata.Generation {
+	isLeaving := c.Metadata.DeletionTimestamp != "" || c.Metadata.Annotations[annotationRetiredTime] != ""
+	if isLeaving || (c.Status.Stable != "" && c.Status.ObservedGeneration == c.Metadata.Generation) {
 		return false
 	}
 	overlaps := func(folder string) bool {

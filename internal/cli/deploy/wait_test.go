@@ -77,6 +77,9 @@ func TestChannelMayBeMeantFor(t *testing.T) {
 		`"spec": {"prefix": "mail/"}`:                                  false,
 		`"spec": {"prefix": "", "layers": ["mail/"]}`:                  false,
 		`"spec": {"prefix": "catr/"}, "status": {"stable": "live-r1"}`: false,
+
+		`"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z"}`:                          false,
+		`"metadata": {"annotations": {"conclave.dev/retired-time": "2026-01-01T00:00:00Z"}}`: false,
 	} {
 		var channel configChannel
 		if err := json.Unmarshal([]byte("{"+fields+"}"), &channel); err != nil {

@@ -28,8 +28,8 @@ func distinctStacks(stacks []Stack) []Stack {
 
 // withoutRetired removes the stored channels that the input retires, and sets retiredLayers.
 func (p *prediction) withoutRetired(channels []Stack) []Stack {
-	return slices.DeleteFunc(channels, func(stack Stack) bool {
-		if !p.retires(stack) {
+	return slices.DeleteFunc(slices.Clone(channels), func(stack Stack) bool {
+		if !p.retires(stack, channels) {
 			return false
 		}
 		own := stack.Layers[len(stack.Layers)-1]
@@ -43,19 +43,45 @@ func (p *prediction) withoutRetired(channels []Stack) []Stack {
 	})
 }
 
-// retires reports whether the input deletes a stored channel's last layer together with its ConfigChannel. A missing
-// ConfigChannel may just be declared elsewhere. So the input must have another one that shares a layer with it.
-func (p *prediction) retires(stored Stack) bool {
-	if len(stored.Layers) == 0 || !p.store.runByOperator[stored.Channel] {
+// retires reports whether the input has neither a stored channel's ConfigChannel nor a key in its last layer, and the
+// ConfigChannel doesn't seem to be declared elsewhere. all has the stored channels.
+func (p *prediction) retires(stored Stack, all []Stack) bool {
+	isNamed := slices.Contains(p.in.NamedChannels, stored.Channel)
+	if !p.in.HasManifests || isNamed || !p.store.runByOperator[stored.Channel] || !p.lacksLastLayer(stored) {
 		return false
 	}
-	own := stored.Layers[len(stored.Layers)-1]
-	isEmptied := layered.HasKeyUnder(p.Deleted, own) && !layered.HasKeyUnder(p.keysWithKept, own)
-	isSibling := func(declared Stack) bool {
-		return declared.Channel != "" && slices.ContainsFunc(declared.Layers, stored.Overlaps)
+	isSibling := func(other Stack) bool {
+		return other.Channel != "" && slices.ContainsFunc(other.Layers, stored.Overlaps)
 	}
-	isNamed := slices.Contains(p.in.NamedChannels, stored.Channel)
-	return isEmptied && !isNamed && slices.ContainsFunc(p.in.Stacks, isSibling)
+	if slices.ContainsFunc(p.in.Stacks, isSibling) {
+		return true
+	}
+	// The input has none of the service's ConfigChannels. It retires the last ones, unless another channel stays, or
+	// the folder was only renamed.
+	stays := func(other Stack) bool {
+		return isSibling(other) && p.store.runByOperator[other.Channel] && !p.lacksLastLayer(other)
+	}
+	return !slices.ContainsFunc(all, stays) && !p.addsFolderNextTo(stored.Layers[len(stored.Layers)-1])
+}
+
+// lacksLastLayer reports whether the input empties a stack's last layer, or owns that layer and leaves it empty.
+func (p *prediction) lacksLastLayer(stack Stack) bool {
+	if len(stack.Layers) == 0 {
+		return false
+	}
+	own := stack.Layers[len(stack.Layers)-1]
+	isPruned := layered.HasKeyUnder(p.Deleted, own) || hasAnyPrefix(own, p.in.Pruned)
+	return isPruned && !layered.HasKeyUnder(p.keysWithKept, own)
+}
+
+// addsFolderNextTo reports whether the input creates a folder with the same parent as a layer.
+func (p *prediction) addsFolderNextTo(layer string) bool {
+	parent := layered.FolderOf(strings.TrimSuffix(layer, "/"))
+	return slices.ContainsFunc(p.keysWithKept, func(key string) bool {
+		rest, isInParent := strings.CutPrefix(key, parent)
+		name, _, isInFolder := strings.Cut(rest, "/")
+		return isInParent && isInFolder && !layered.HasKeyUnder(p.store.keys, parent+name+"/")
+	})
 }
 
 // checkLayers checks the layers of each reader that the input declares or changes.

@@ -135,7 +135,9 @@ func TestCheckOfRetiredChannel(t *testing.T) {
 	s := sharedKube(t).newFixture(t, 1)
 	s.operate(quick, false)
 	const schema = `schemas: {base/: '{"properties": {"db": {"required": ["pool"]}}}'}, `
-	const kept = `base/app.yaml: "mode: good", prod/app.yaml: "db: {pool: 1}"`
+	const base = `base/app.yaml: "mode: good"`
+	const withProd = base + `, prod/app.yaml: "db: {pool: 1}"`
+	kept := withProd
 	s.await(s.set(s.pay, "app", "prefix: app/, "+schema+`data: {`+kept+`, qa/app.yaml: "db: {pool: 2}"}`), "Synced")
 	s.syncedChannel("prod", "layers: [app/base/, app/prod/]")
 	s.syncedChannel("qa", "layers: [app/base/, app/qa/]")
@@ -156,6 +158,11 @@ func TestCheckOfRetiredChannel(t *testing.T) {
 	check("no ConfigChannel", 2, emptied)
 	check("both", 2, emptied, prod, s.manifest("ConfigChannel", "qa", "prefix: app/, layers: [app/base/, app/qa/]"))
 	check("an export of qa", 2, emptied, prod, s.manifest("ConfigExport", "web", "source: {channel: qa}"))
+	kept = base
+	check("the last channels", 0, "the manifests retire channel prod")
+	kept = base + `, production/app.yaml: "db: {pool: 1}"`
+	check("a renamed folder", 2, emptied)
+	kept = withProd
 
 	_, err := s.store.StartRollout(t.Context(), s.pay, "qa", store.StartOptions{})
 	must(t, err)

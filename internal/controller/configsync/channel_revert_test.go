@@ -49,7 +49,34 @@ func TestChannelAddsLayers(t *testing.T) {
 	commit("base/a: base, qa/a: qa", "app/base/ app/qa/", "a:qa")
 }
 
-// TestAddedLayerGetsTrial adds a layer whose value crashes the pods, and then one that works.
+// TestChannelAddsLayerWithApprovers adds a layer and reverts that. Each commit needs an approval, and no admin.
+func TestChannelAddsLayerWithApprovers(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
+	reviewer := s.enforceWithReviewer()
+	s.operate(quick, false)
+	s.put(s.pay, "app/base/a", "base")
+	s.put(s.pay, "app/qa/a", "qa")
+	s.await(s.channel(s.pay, "layers: [app/base/]"), "Synced")
+	export := s.export(s.pay, "web", "source: {channel: live}")
+	s.awaitData(export, "a:base")
+	s.addReviewer()
+	for _, commit := range []struct{ layers, before, after string }{
+		{"app/base/ app/qa/", "a:base", "a:qa"},
+		{"app/base/", "a:qa", "a:base"},
+	} {
+		live := s.await(s.channel(s.pay, "layers: ["+strings.ReplaceAll(commit.layers, " ", ", ")+"]"), "AwaitingApproval")
+		s.equal("the content before the approval", s.field(configMapOf(export), "data"), "map["+commit.before+"]")
+		unchanged := store.ChannelWriteOptions{IfRevision: s.storedChannel().Revision}
+		_, err := reviewer.ApproveRollout(t.Context(), s.pay, "live", unchanged)
+		must(t, err)
+		s.awaitData(export, commit.after)
+		s.awaitLayers(commit.layers)
+		s.await(live, "Synced")
+	}
+}
+
+// TestAddedLayerGetsTrial adds a layer whose value crashes the pods, and then a layer that works.
 func TestAddedLayerGetsTrial(t *testing.T) {
 	tier.Long(t)
 	for name, sources := range map[string][2]string{

@@ -124,28 +124,41 @@ func TestChannelWithChecksAndExports(t *testing.T) {
 	}
 }
 
+// allowOnly enforces one rule in pay.
+func (s *fixture) allowOnly(who string, permission access.Right) {
+	rules := []access.Rule{{Who: []string{who}, May: []access.Right{permission}, Keys: []string{""}}}
+	_, err := s.store.PutAccess(s.t.Context(), s.pay,
+		&access.Document{Mode: access.Enforced, Rules: rules}, store.AccessOptions{})
+	must(s.t, err)
+}
+
+// enforceWithReviewer returns the client of token:reviewer, who may only read pay.
+func (s *fixture) enforceWithReviewer() *store.Client {
+	secret, token := access.NewToken("reviewer", time.Now(), time.Now().Add(time.Hour))
+	_, err := s.store.PutAccess(s.t.Context(), "", &access.Document{Tokens: []access.Token{token}}, store.AccessOptions{})
+	must(s.t, err)
+	reviewer, err := store.New(store.Options{Endpoints: []string{"http://" + s.address}, Token: secret})
+	must(s.t, err)
+	s.t.Cleanup(reviewer.Close)
+	s.allowOnly("token:reviewer", access.Read)
+	return reviewer
+}
+
+// addReviewer makes token:reviewer the approver of the channel live.
+func (s *fixture) addReviewer() {
+	policy := s.storedChannel().Policy
+	policy.Approvers = []string{"token:reviewer"}
+	_, err := s.store.SetChannel(s.t.Context(), s.pay, "live", policy, store.ChannelWriteOptions{})
+	must(s.t, err)
+}
+
 func TestChannelWithApprovers(t *testing.T) {
 	tier.Long(t)
 	s := sharedKube(t).newFixture(t, 1)
-	secret, token := access.NewToken("reviewer", time.Now(), time.Now().Add(time.Hour))
-	_, err := s.store.PutAccess(t.Context(), "", &access.Document{Tokens: []access.Token{token}}, store.AccessOptions{})
-	must(t, err)
-	reviewer, err := store.New(store.Options{Endpoints: []string{"http://" + s.address}, Token: secret})
-	must(t, err)
-	defer reviewer.Close()
-	grant := func(who string, right access.Right) {
-		rules := []access.Rule{{Who: []string{who}, May: []access.Right{right}, Keys: []string{""}}}
-		_, err := s.store.PutAccess(t.Context(), s.pay,
-			&access.Document{Mode: access.Enforced, Rules: rules}, store.AccessOptions{})
-		must(t, err)
-	}
-	grant("token:reviewer", access.Read)
+	reviewer := s.enforceWithReviewer()
 	s.operate(quick, false)
 	live := s.await(s.channel(s.pay, ""), "NoKeys")
-	policy := s.storedChannel().Policy
-	policy.Approvers = []string{"token:reviewer"}
-	_, err = s.store.SetChannel(t.Context(), s.pay, "live", policy, store.ChannelWriteOptions{})
-	must(t, err)
+	s.addReviewer()
 	export := s.export(s.pay, "app", "source: {prefix: app/, channel: live}")
 	s.commit(live, "one", "AwaitingApproval", "conclave rollout approve "+s.pay+" live")
 	s.await(export, "SourceEmpty")
@@ -153,15 +166,15 @@ func TestChannelWithApprovers(t *testing.T) {
 	s.remove(live)
 	live = s.await(s.channel(s.pay, ""), "AwaitingApproval") // It sets its policy again.
 	s.equal("the channel's revision", s.storedChannel().Revision, waiting.Revision)
-	_, err = reviewer.ApproveRollout(t.Context(), s.pay, "live", store.ChannelWriteOptions{IfRevision: waiting.Revision})
+	_, err := reviewer.ApproveRollout(t.Context(), s.pay, "live", store.ChannelWriteOptions{IfRevision: waiting.Revision})
 	must(t, err)
 	s.await(live, "Synced")
 	s.awaitData(export, "a:one")
 
 	live = s.await(s.channel(s.pay, "timeout: 1m"), "Forbidden", "The channel has approvers")
-	grant("configchannels:"+s.pay, access.Access)
+	s.allowOnly("configchannels:"+s.pay, access.Access)
 	s.commit(s.await(live, "Synced"), "two", "AwaitingApproval")
-	policy = s.storedChannel().Policy
+	policy := s.storedChannel().Policy
 	s.equal("the approvers and the timeout", fmt.Sprint(policy.Approvers, *policy.TimeoutMillis), "[token:reviewer] 60000")
 	s.awaitData(export, "a:one")
 }

@@ -26,6 +26,18 @@ func StableLayers(view *config.View, namespace string, c *config.Channel) []stri
 	return generatedLayers(c, stable)
 }
 
+// ChangesOnlyToServedLayers reports whether a new policy differs from a channel's only in its layers, and has the
+// layers of the stable or the previous release.
+func ChangesOnlyToServedLayers(view *config.View, namespace string, c *config.Channel, next config.ChannelPolicy) bool {
+	layers := next.Layers
+	next.Layers = c.Policy.Layers
+	if len(layers) == 0 || !c.Policy.Equal(&next) {
+		return false
+	}
+	previous, _ := view.Release(namespace, c.Previous.Name) // It is nil before the second rollout.
+	return slices.Equal(layers, StableLayers(view, namespace, c)) || slices.Equal(layers, generatedLayers(c, previous))
+}
+
 // generatedLayers returns the layers that a release records, if the channel generated it. release may be nil.
 func generatedLayers(c *config.Channel, release *config.Release) []string {
 	if release == nil || releasename.ChannelOf(release.Name, release.Revision) != c.Name {

@@ -112,6 +112,12 @@ func (c *Call) admitApprovalPolicyChange(ctx context.Context, old *config.Channe
 	if keepsPolicy || isUndo {
 		return nil
 	}
+	// The stable and the previous release count as approved, and so do their layers. So the operator can finish adding
+	// a layer, and begin its revert. An undo could take that layer back too.
+	if old != nil && next != nil &&
+		rollout.ChangesOnlyToServedLayers(c.gate.store.Current(), change.Namespace, old, next.Policy) {
+		return nil
+	}
 	manageAccess := access.Need{Right: access.Access, Namespace: change.Namespace, Prefix: true}
 	if slices.Contains(c.needs, manageAccess) {
 		return nil // The call already requires the permission.

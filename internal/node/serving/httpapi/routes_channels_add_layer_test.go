@@ -82,9 +82,16 @@ func TestAddLayerWithApprovers(t *testing.T) {
 	e.ok("c", approve())
 	e.ok("b", rolloutOf("staging", `"promote"`)) // It may write the candidate's last layer.
 
-	widen := jsonPut(stagingChannel, `{"approvers":["group:pay"],`+withEU+"}")
-	e.refused("c", widen, 403, "lacks access")
-	e.ok("admin", widen)
+	policy := func(fields string) request { return jsonPut(stagingChannel, `{"approvers":["group:pay"],`+fields+"}") }
+	for _, q := range []request{
+		policy(withEU + `,"bakeMillis":1`), jsonPut(stagingChannel, "{"+withEU+"}"),
+		policy(`"layers":["base/","eu/"]`), policy(`"layers":["base/"]`), policy(`"layers":["base/","eu/","staging/"]`),
+	} {
+		e.refused("c", q, 403, "lacks access")
+	}
+	e.ok("c", policy(withEU))
+	e.ok("c", policy(`"layers":["base/","staging/"]`)) // A revert begins with this.
+	e.ok("c", policy(withEU))
 	e.ok("c", rolloutOf("staging", `"undo"`)).wantText(t, `"layers":["base/","staging/"]`)
 	e.refused("c", jsonPut(stagingChannel, `{"approvers":[]}`), 403, "lacks access")
 }

@@ -3,6 +3,7 @@ package configchannel
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -19,7 +20,10 @@ import (
 const (
 	// deletionTimeout leaves a reconcile enough time to remove the finalizer when the store doesn't respond.
 	deletionTimeout = 15 * time.Second
-	readersPerPage  = 1000
+	// finalizerHold is how long after a deletion the finalizer waits for an outcome. That suffices for an uninstall,
+	// which deletes the channel's exports at the same moment.
+	finalizerHold  = 3 * time.Second
+	readersPerPage = 1000
 )
 
 func setFinalizer(ctx context.Context, c client.Client, resource *v1.ConfigChannel, wanted bool) error {
@@ -35,40 +39,75 @@ func setFinalizer(ctx context.Context, c client.Client, resource *v1.ConfigChann
 	return c.Patch(ctx, resource, configsync.OptimisticPatch(before))
 }
 
-// finalize reconciles a ConfigChannel that is gone or being deleted. It deletes the store's channel if that is
-// wanted and safe, and removes the finalizer once the outcome is decided.
-func finalize(ctx context.Context, d *configsync.Driver, resource *v1.ConfigChannel) (string, error) {
-	if !controllerutil.ContainsFinalizer(resource, v1.FinalizerChannel) {
-		return "", nil
+// finalize reconciles a ConfigChannel that is gone or being deleted. It deletes the store's channel if the spec asks
+// for that, and the channel is unused.
+//
+// After finalizerHold, an undecided deletion continues in memory, without the finalizer. A revert would otherwise be
+// applied to the terminating resource, and vanish with it. If the operator restarts meanwhile, the channel stays.
+func (c *controller) finalize(
+	ctx context.Context, d *configsync.Driver, key client.ObjectKey, resource *v1.ConfigChannel,
+) error {
+	hasFinalizer := controllerutil.ContainsFinalizer(resource, v1.FinalizerChannel)
+	if !hasFinalizer {
+		pending, isPending := c.pendingDeletions.Load(key)
+		if !isPending {
+			return nil
+		}
+		resource = pending.(*v1.ConfigChannel)
 	}
-	willReturn, err := isDeclaredBySet(ctx, d.Live, resource)
+	outcome, condition, err := attemptDeletion(ctx, d, resource)
 	if err != nil {
-		return "", err
+		return err
 	}
-	if willReturn {
-		return "", client.IgnoreNotFound(setFinalizer(ctx, d.Client, resource, false))
-	}
-	r := &deletionReconciler{driver: d, deletion: decision.Deletion{Resource: resource, Now: time.Now()}}
-	r.deletion.Grace = configsync.CommitPeriods * d.Period
-	err = r.deleteIfDue(ctx)
-	r.deletion.Failure = decision.ConditionReason(configsync.Explain(err))
-	outcome, condition := r.deletion.Outcome()
-	if outcome == decision.Undecided {
-		d.Enqueue(client.ObjectKeyFromObject(resource), min(d.Period/2, time.Until(r.deletion.Deadline())))
-		after := resource.DeepCopy()
-		return condition.Reason, d.Report(ctx, resource, after, &after.Status.SyncStatus, truncateMessage(condition))
+	switch {
+	case outcome != decision.Undecided:
+		c.pendingDeletions.Delete(key)
+	case hasFinalizer && time.Since(resource.DeletionTimestamp.Time) < finalizerHold:
+		d.Enqueue(key, finalizerHold/4)
+		return nil
+	default:
+		pending := resource.DeepCopy()
+		controllerutil.RemoveFinalizer(pending, v1.FinalizerChannel)
+		c.pendingDeletions.Store(key, pending)
+		d.Enqueue(key, d.Period/2)
+		if hasFinalizer {
+			d.Record(resource, nil, corev1.EventTypeNormal, truncateMessage(condition))
+		}
 	}
 	if outcome == decision.Kept {
 		d.Record(resource, nil, corev1.EventTypeWarning, truncateMessage(condition))
 		// A namespace that is being deleted takes no events.
 		log.FromContext(ctx).Info("Kept the channel", "cause", condition.Message)
 	}
-	return "", client.IgnoreNotFound(setFinalizer(ctx, d.Client, resource, false))
+	return client.IgnoreNotFound(setFinalizer(ctx, d.Client, resource, false))
 }
 
-// deletionReconciler holds the state of one call of finalize.
+// attemptDeletion decides what happens to a deleted ConfigChannel's channel, and deletes the channel when it is due.
+func attemptDeletion(
+	ctx context.Context, d *configsync.Driver, resource *v1.ConfigChannel,
+) (decision.DeletionOutcome, decision.ConditionReason, error) {
+	writers, err := listLocalWriters(ctx, d.Live, resource)
+	if err != nil {
+		return decision.Undecided, decision.ConditionReason{}, err
+	}
+	// A ConfigSet creates the ConfigChannel of its environment again, as after a deploy tool has pruned the
+	// hand-written one.
+	if slices.ContainsFunc(writers, func(set *v1.ConfigSet) bool { return configsync.Declares(set, resource) }) {
+		return decision.Unclaimed, decision.ConditionReason{}, nil
+	}
+	r := &deletionReconciler{driver: d, deletion: decision.Deletion{Resource: resource, Now: time.Now()}}
+	if len(writers) > 0 {
+		r.deletion.Grace = configsync.CommitPeriods * d.Period
+	}
+	err = r.deleteIfDue(ctx)
+	r.deletion.Failure = decision.ConditionReason(configsync.Explain(err))
+	outcome, condition := r.deletion.Outcome()
+	return outcome, condition, nil
+}
+
+// deletionReconciler holds the state of one call of attemptDeletion.
 type deletionReconciler struct {
-	// deletion is what has been read so far. Its method Outcome decides.
+	// deletion has the observations so far. Its method Outcome decides.
 	deletion decision.Deletion
 	driver   *configsync.Driver
 	store    *configsync.Store

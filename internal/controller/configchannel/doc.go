@@ -13,7 +13,7 @@
 //	overridden.go  the changed fields that that channel overrides
 //	decision/      the decision, without clock or I/O
 //	withdrawn.go   the warning that a rollout brings withdrawn changes back
-//	deletion.go    the finalizer
+//	deletion.go    deleting the channel of a deleted resource
 //	releases.go    deleting generated releases that are unused
 //	neighbors.go   the ConfigSets and ConfigExports that concern a channel
 //	checks.go      running rounds of checks

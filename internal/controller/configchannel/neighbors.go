@@ -44,17 +44,16 @@ func writesKeysOf(set *v1.ConfigSet, channel *v1.ConfigChannel) bool {
 		len(configsync.RolledOutPrefixes(channel, set)) > 0
 }
 
-// isDeclaredBySet reports whether an environment of a ConfigSet has the channel's name. That ConfigSet creates the
-// ConfigChannel again, as after a deploy tool has pruned the hand-written one, so the store's channel must stay.
-func isDeclaredBySet(ctx context.Context, live client.Reader, channel *v1.ConfigChannel) (bool, error) {
+// listLocalWriters returns the ConfigSets of a channel's Kubernetes namespace that write its keys, and aren't being
+// deleted.
+func listLocalWriters(ctx context.Context, live client.Reader, channel *v1.ConfigChannel) ([]*v1.ConfigSet, error) {
 	var sets v1.ConfigSetList
 	err := live.List(ctx, &sets, client.InNamespace(channel.Namespace))
 	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
-		return false, nil // An uninstall has deleted the CRD.
+		return nil, nil // An uninstall has deleted the CRD.
 	}
-	return slices.ContainsFunc(writersOf(channel, sets.Items), func(set *v1.ConfigSet) bool {
-		return set.DeletionTimestamp == nil && configsync.Declares(set, channel)
-	}), err
+	isDeleted := func(set *v1.ConfigSet) bool { return set.DeletionTimestamp != nil }
+	return slices.DeleteFunc(writersOf(channel, sets.Items), isDeleted), err
 }
 
 // writersOf returns the ConfigSets that write the channel's keys.

@@ -56,22 +56,22 @@ func TestChannelDeletion(t *testing.T) {
 	running := s.subscribe(t)
 	eventually(t, "1", func() string { return s.field(live, "status.readers") })
 	s.remove(live)
-	s.awaitEventText(`Reader "pod.1" still reports`)
+	s.awaitEventText("channel delete " + s.pay + ` live. Reader "pod.1" still reports`)
 	s.put(s.pay, "app/a", "two")
 	s.forceRollout(true)
 	eventually(t, "two", func() string { return running.Load().(string) })
 
 	exported, unused := s.syncedChannel("exported", "")
 	export := s.await(s.export(s.pay, "follows", "source: {prefix: app/, channel: exported}"), "Synced")
-	must(t, s.api.Delete(t.Context(), exported))
-	eventually(t, "/follows names it", func() string { return s.field(exported, "status.conditions") })
-	s.remove(export)
 	s.remove(exported)
-	s.equal("an unused release remains", s.hasRelease(unused), false)
+	s.awaitEventText("/follows names it")
+	s.remove(export)
+	eventually(t, "false", func() string { return fmt.Sprint(s.hasRelease(unused)) })
 
 	pinned, named := s.syncedChannel("pinned", "retention: {}")
 	s.await(s.export(s.pay, "pins", "source: {prefix: app/, release: "+named+"}"), "Synced")
 	s.remove(pinned)
+	eventually(t, "no_channel", func() string { return s.lastRollout("pinned") })
 	s.equal("an export's release remains", s.hasRelease(named), true)
 
 	channels, err := s.store.Channels(t.Context(), s.pay, store.ChannelOptions{})
@@ -81,6 +81,24 @@ func TestChannelDeletion(t *testing.T) {
 		names = append(names, channel.Name)
 	}
 	s.equal("the remaining channels", names, "[live retained stranded]")
+}
+
+// TestChannelDeletionReverted applies a ConfigChannel again while its deletion waits for an export.
+func TestChannelDeletionReverted(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
+	s.operate(quick, false)
+	s.put(s.pay, "app/a", "one")
+	const spec = "silence: 5m" // A finalizer that waited so long would fail remove.
+	live, stable := s.syncedChannel("live", spec)
+	export := s.await(s.export(s.pay, "web", "source: {channel: live}"), "Synced")
+	s.remove(live)
+	s.awaitEventText("/web names it")
+
+	live, _ = s.syncedChannel("live", spec)
+	s.remove(export)
+	s.awaitPass(live)
+	s.equal("the stable release after the revert", s.storedChannel().Stable, stable)
 }
 
 func TestChannelFreesReleaseQuota(t *testing.T) {
@@ -104,7 +122,7 @@ func TestChannelFreesReleaseQuota(t *testing.T) {
 	s.awaitEventText("ReleasesDeleted")
 	s.equal("an unused release remains", s.hasRelease(orphans[0]), false)
 
-	// Without an unused release, the refusal stands.
+	// Without an unused release, the store still rejects the start.
 	s.put(s.pay, "other/a", strings.Repeat("y", 150_000))
 	s.await(s.apply(s.pay, s.manifest("ConfigChannel", "other", "prefix: other/")), "StoreRefused", "quota")
 	s.equal("the stable release remains", s.hasRelease(live), true)

@@ -109,7 +109,7 @@ func TestAChannelStaysForAnExportThatNoWatchReported(t *testing.T) {
 	s.proxy.hangsWatches.Store(true)
 	s.export(s.pay, "late", "source: {prefix: app/, channel: live}")
 	must(t, s.api.Delete(t.Context(), channel))
-	eventually(t, "/late names it", func() string { return s.field(channel, "status.conditions") })
+	s.awaitEventText("/late names it")
 }
 
 func TestAnAPIServerThatHangs(t *testing.T) {

@@ -120,9 +120,10 @@ func (s *suite) followGitPage(t *testing.T) {
 
 	// The garbage collector deletes the children, and they their channels.
 	e.expect("kubectl delete -k config; kubectl wait --for=delete configchannel/app-prod configchannel/app-staging --timeout=3m", 0, "")
-	if channels := e.expect("store channel list $NS", 0, ""); strings.Contains(channels, "app-") {
-		t.Errorf("after the ConfigSet's deletion, the store has the channels:\n%s", channels)
-	}
+	e.until("no channel of the ConfigSet", func() (bool, any) {
+		channels := e.expect("store channel list $NS", 0, "")
+		return !strings.Contains(channels, "app-"), channels
+	})
 	const deploy = "helm upgrade --install app chart -n $NS --wait --timeout 6m"
 	e.expect(`echo '{apiVersion: v2, name: app, version: 1.0.0}' > chart/Chart.yaml
 		mkdir chart/config; cp -R config/base config/prod chart/config; `+deploy, 0, "")

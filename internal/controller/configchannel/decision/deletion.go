@@ -23,22 +23,22 @@ type Deletion struct {
 	Reader, Incomplete string
 
 	Now time.Time
-	// Grace is how long after the deletion the rest of the same commit may still bring a user of the channel.
+	// Grace is how long after the deletion a ConfigSet may still take the channel over for an environment. It is 0 if
+	// no ConfigSet writes the channel's keys.
 	Grace time.Duration
 }
 
-// DeletionOutcome is what happens to the channel of a deleted ConfigChannel.
+// DeletionOutcome is the decision about the channel of a deleted ConfigChannel.
 type DeletionOutcome int
 
 const (
-	// Undecided keeps the finalizer.
+	// Undecided needs another attempt later.
 	Undecided DeletionOutcome = iota
-	// Unclaimed removes the finalizer without an event: the resource asks for no deletion, or never had a
-	// channel.
+	// Unclaimed keeps the channel without an event: the resource asks for no deletion, or doesn't own a channel.
 	Unclaimed
-	// Kept removes the finalizer, with a warning that the channel stays.
+	// Kept keeps the channel, with a warning.
 	Kept
-	// Deleted removes the finalizer once the channel and its unused releases are deleted.
+	// Deleted deletes the channel and its unused releases.
 	Deleted
 )
 
@@ -48,7 +48,7 @@ func DeletesChannel(resource *v1.ConfigChannel) bool {
 	return resource.Spec.Retention.WhenDeleted != v1.RetentionRetain
 }
 
-// Outcome decides a deletion, with a reason for Undecided and Kept. After Deadline it never returns Undecided.
+// Outcome decides a deletion, with a reason for Undecided and Kept. After the deadline it never returns Undecided.
 //
 // A channel that is in use stays. Otherwise a GitOps tool that prunes the ConfigChannel by mistake would leave every
 // new pod without its configuration.
@@ -67,18 +67,15 @@ func (d *Deletion) Outcome() (DeletionOutcome, ConditionReason) {
 		return Undecided, reasonf(v1.ReasonProgressing, "The deletion waits for the other resources of its commit.")
 	case blocker == "":
 		return Deleted, ConditionReason{}
-	case d.Now.Before(d.Deadline()):
+	case d.Now.Before(d.deadline()):
 		return Undecided, reasonf(v1.ReasonProgressing, "The deletion waits up to %v, and then keeps the channel. %s",
 			d.silence(), blocker)
 	}
 	return Kept, d.keptReason(blocker)
 }
 
-// Deadline is when the finalizer stops waiting. A restart of the operator doesn't move it.
-//
-// After the deadline, the ConfigChannel goes and its channel stays. Waiting without a limit could block the deletion of
-// a namespace forever, which does more harm than a leftover channel.
-func (d *Deletion) Deadline() time.Time {
+// deadline is when the deletion stops waiting, and keeps the channel. By then, a reader that has left no longer counts.
+func (d *Deletion) deadline() time.Time {
 	return d.Resource.DeletionTimestamp.Add(d.silence())
 }
 

@@ -119,6 +119,10 @@ var testSupport = Rules{
 		May:   []string{"std", "k8s.io/api/...", "k8s.io/apimachinery/...", "k8s.io/utils/ptr"},
 		Never: []Ban{{project, "it simulates Kubernetes, which knows nothing of the operator"}},
 	},
+	"test/harness/argocd": {
+		May:   []string{"std", "github.com/yuin/gopher-lua", "sigs.k8s.io/yaml"},
+		Never: []Ban{{project, "it stands in for Argo CD, which knows only the health script"}},
+	},
 	"test/harness/commits": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "it says what pods must run, so it can't ask the product"}},

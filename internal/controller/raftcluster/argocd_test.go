@@ -1,14 +1,11 @@
 package raftcluster
 
 import (
-	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	lua "github.com/yuin/gopher-lua"
-	corev1 "k8s.io/api/core/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
@@ -16,6 +13,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/raftcluster/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/raftcluster/plan"
+	"github.com/conclave-dev/conclave/test/harness/argocd"
 	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
@@ -26,45 +24,9 @@ func readYAML(t *testing.T, path string, into any) {
 	noError(t, yaml.UnmarshalStrict(text, into))
 }
 
-// argoHealth runs a kind's script in Argo CD's interpreter. Argo CD doesn't open
-// the string library, so this opens only the base library.
 func argoHealth(t *testing.T, kind string, object any) string {
 	t.Helper()
-	var patch corev1.ConfigMap
-	readYAML(t, "../../../config/argocd/health.yaml", &patch)
-	text, err := json.Marshal(object)
-	noError(t, err)
-	var decoded any
-	noError(t, json.Unmarshal(text, &decoded))
-	state := lua.NewState(lua.Options{SkipOpenLibs: true})
-	defer state.Close()
-	lua.OpenBase(state)
-	state.SetGlobal("obj", luaValue(state, decoded))
-	noError(t, state.DoString(patch.Data["resource.customizations.health.conclave.dev_"+kind]))
-	return state.GetField(state.Get(-1), "status").String()
-}
-
-func luaValue(state *lua.LState, value any) lua.LValue {
-	table := state.NewTable()
-	switch value := value.(type) {
-	case string:
-		return lua.LString(value)
-	case float64:
-		return lua.LNumber(value)
-	case bool:
-		return lua.LBool(value)
-	case []any:
-		for _, item := range value {
-			table.Append(luaValue(state, item))
-		}
-	case map[string]any:
-		for key, item := range value {
-			table.RawSetString(key, luaValue(state, item))
-		}
-	default:
-		return lua.LNil
-	}
-	return table
+	return argocd.Health(t, "../../..", kind, object)
 }
 
 func TestArgoCDHealthOfEveryKind(t *testing.T) {

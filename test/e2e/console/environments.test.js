@@ -183,6 +183,16 @@ test('a cell shows what a channel runs until a rollout brings the stored value',
   await page.locator('.runs').first().waitFor({ state: 'detached' });
 });
 
+test("a ConfigSet's environment without a folder gets a column", async (t) => {
+  await commit(cluster, 'bare', { 'web/base/app.yaml': 'pool: 8\n', 'web/prod/app.yaml': 'pool: 32\n' }, { configSet: 'web' });
+  for (const name of ['staging', 'prod', 'prdo']) {
+    await send(cluster, 'PUT', `/v1/channels/bare/web-${name}`, { prefix: 'web/', layers: ['web/base/', `web/${name}/`] });
+    if (name !== 'prdo') await send(cluster, 'POST', `/v1/rollouts/bare/web-${name}`, { action: 'start' });
+  }
+  const page = await visit(t, '#/environments/bare/web/');
+  assert.deepEqual(await row(page, 'pool'), ['8', '8 (inherited)', '32 (differs)']);
+});
+
 test('a running value under a sensitive prefix is masked too', async (t) => {
   await commit(cluster, 'rotated', { 'qa/db/password': 'x', 'prod/db/password': 'hunter1', 'prod/db/app.yaml': 'password: hunter2\n' });
   await send(cluster, 'PUT', '/v1/channels/rotated/live', { prefix: 'prod/db/', steps: ['100%'], bakeMillis: 0 });

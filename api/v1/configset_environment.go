@@ -1,8 +1,8 @@
 package v1
 
 const (
-	// AnnotationEmptyLayers, on the ConfigChannel of an environment, lists the layers in which the ConfigSet declares no
-	// key, as a JSON array. If the store rejects a rollout only because these layers are empty, the operator forces it.
+	// AnnotationEmptyLayers, on the ConfigChannel of an environment, lists the layers in which the ConfigSet declares
+	// no key, as a JSON array. If the store rejects a rollout only for these empty layers, the operator forces it.
 	AnnotationEmptyLayers = "conclave.dev/empty-layers"
 	// AnnotationRetiredTime, on a ConfigChannel or ConfigExport, is when its ConfigSet stopped declaring it.
 	AnnotationRetiredTime = "conclave.dev/retired-time"

@@ -54,7 +54,7 @@ func (r *reconciler) compareLayersWithReleases(ctx context.Context, hasEmptyLaye
 	addsLayer := o.WiderLayers() != nil
 	differs := func(release string) (bool, error) {
 		if addsLayer && release == o.Channel.Stable {
-			// The policy can't take the layer from a release of the whole prefix, even if that has the same keys.
+			// The policy can't take the layer from a release of the whole prefix, even with the same keys.
 			return !slices.Equal(o.StableLayers, layers), nil
 		}
 		return r.store.HasOtherLayers(ctx, release, o.Channel.Policy.Prefix, layers)

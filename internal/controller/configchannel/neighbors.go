@@ -74,8 +74,7 @@ func isAwaited(channel *v1.ConfigChannel, sets []v1.ConfigSet) bool {
 	})
 }
 
-// wasDelivered reports whether at least one of sets writes the channel's keys, and the last verdict on all that do so
-// was Delivered.
+// wasDelivered reports whether some of sets write the channel's keys, and each writer's last verdict was Delivered.
 func wasDelivered(channel *v1.ConfigChannel, sets []v1.ConfigSet) bool {
 	writers := writersOf(channel, sets)
 	isUndelivered := func(set *v1.ConfigSet) bool { return !configsync.WasDelivered(set) }

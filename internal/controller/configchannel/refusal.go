@@ -13,15 +13,15 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// The store refuses the start of a rollout that would harm readers. A dry run tells that in advance, so that the
-// refusal is reported even while the keys wait for something else.
+// The store refuses the start of a rollout that would harm readers. A dry run finds that in advance, so that the
+// status reports it even while the keys wait for something else.
 
 // readRefusal sets Refusal, if the keys still need a rollout. It ignores any other error, which must not stop the
 // checks of a running rollout, and which the start itself would report.
 func (r *reconciler) readRefusal(ctx context.Context) {
 	o := &r.observed
 	o.Refusal = decision.Refusal{}
-	r.excusedRefusal = ""
+	r.forceDigest = ""
 	if !o.MayStart() {
 		return
 	}
@@ -32,18 +32,18 @@ func (r *reconciler) readRefusal(ctx context.Context) {
 		Revert:              slices.Contains(o.Status.StableDigests, o.Keys.Digest),
 	}
 	err := r.store.CheckRollout(r.withOverrides(ctx), r.store.Namespace, o.Resource.Name, options)
-	r.observeRefusal(r.excuseEmptyLayers(err))
+	r.observeRefusal(r.ignoreEmptyLayers(err))
 }
 
-// excuseEmptyLayers returns a refusal without the harms of the layers that the channel's ConfigSet leaves empty. If no
-// other harm remains, it sets excusedRefusal, and returns nil.
-func (r *reconciler) excuseEmptyLayers(err error) error {
+// ignoreEmptyLayers removes from a start's error the harms of the layers that the channel's ConfigSet leaves empty. If
+// no other harm remains, it sets forceDigest, and returns nil.
+func (r *reconciler) ignoreEmptyLayers(err error) error {
 	refusal, ok := errors.AsType[*store.Error](err)
 	if !ok || len(refusal.Harms) == 0 {
 		return err
 	}
 	var empty []string
-	// A missing or broken annotation excuses no layer.
+	// A missing or broken annotation lists no layer.
 	_ = json.Unmarshal([]byte(r.observed.Resource.Annotations[v1.AnnotationEmptyLayers]), &empty)
 	refusal.Harms = slices.DeleteFunc(refusal.Harms, func(harm store.Harm) bool {
 		return harm.Rule == remedy.RuleEmptyLayer && slices.Contains(empty, harm.Key)
@@ -51,7 +51,7 @@ func (r *reconciler) excuseEmptyLayers(err error) error {
 	if len(refusal.Harms) > 0 {
 		return refusal
 	}
-	r.excusedRefusal = refusal.Digest
+	r.forceDigest = refusal.Digest
 	return nil
 }
 
@@ -60,8 +60,8 @@ func (r *reconciler) withOverrides(ctx context.Context) context.Context {
 	if r.observed.Keys.IsProtected {
 		return store.WithForce(ctx)
 	}
-	if r.excusedRefusal != "" {
-		return store.WithForceDigest(ctx, r.excusedRefusal)
+	if r.forceDigest != "" {
+		return store.WithForceDigest(ctx, r.forceDigest)
 	}
 	return configsync.WithAnnotatedForce(ctx, r.observed.Resource)
 }

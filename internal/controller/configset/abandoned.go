@@ -15,7 +15,7 @@ import (
 )
 
 // If a ConfigChannel is renamed or deleted while an export names it, the store keeps its channel. That channel is
-// abandoned: it serves its last release, and nobody rolls out a change. Its exports look healthy, so the verdict fails.
+// abandoned: it serves its last release, and gets no more changes. Its exports look healthy, so the verdict fails.
 
 // findAbandonedChannels sets o.abandonedChannels. It reads the store only for a channel without a ConfigChannel.
 func (o *observed) findAbandonedChannels(ctx context.Context, cache client.Reader, s *configsync.Store) error {

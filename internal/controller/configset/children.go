@@ -85,7 +85,7 @@ func (o *observed) syncChild(
 	return isObserved, client.IgnoreNotFound(err)
 }
 
-// correctChild gives a child the desired spec, labels and annotations. It keeps the labels and annotations of others.
+// correctChild gives a child the desired spec, labels and annotations. It keeps all other labels and annotations.
 func correctChild(child, desired client.Object) {
 	child.SetLabels(labels.Merge(child.GetLabels(), desired.GetLabels()))
 	annotations := labels.Merge(child.GetAnnotations(), nil)

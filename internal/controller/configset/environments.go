@@ -65,12 +65,12 @@ func (o *observed) desiredChannel(e environments.Environment, entry *v1.Environm
 			ChannelSettings: entry.Channel.ChannelSettings,
 		},
 	}
-	// Git has only the ConfigSet, so its annotation must also override the refusal of a rollout.
+	// Git has only the ConfigSet, so its annotation must also force a rollout that the store rejects.
 	if digest := set.Annotations[v1.AnnotationForce]; digest != "" {
 		channel.Annotations[v1.AnnotationForce] = digest
 	}
 	// The channel learns which layers are empty on purpose. If any of its layers could be, the deletion of a retired
-	// environment's folder, or a mistake during a pause, would give the pods the values of the base.
+	// environment's folder, or a mistake while the ConfigSet is paused, would give the pods the base's values.
 	if empty := e.EmptyLayers(o.allKeys()); len(empty) > 0 {
 		list, _ := json.Marshal(empty) // Strings always have a JSON form.
 		channel.Annotations[v1.AnnotationEmptyLayers] = string(list)

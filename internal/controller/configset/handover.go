@@ -73,7 +73,7 @@ func isApplied(resource client.Object) bool {
 }
 
 // takeOver gives a resource the metadata of a child that the operator has created. Without the marks of its deploy
-// tool, isApplied can tell when a tool applies it again.
+// tool, isApplied detects the tool's next apply.
 func takeOver(resource, desired client.Object) {
 	resource.SetOwnerReferences(desired.GetOwnerReferences())
 	resource.SetLabels(nil)

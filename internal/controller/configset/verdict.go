@@ -154,7 +154,7 @@ func (o *observed) readVerdict(ctx context.Context, d *configsync.Driver, s *con
 	if ready.Reason != v1.ReasonSynced {
 		return verdict{ConditionReason: o.verdictWithoutKeys(ready, all), channels: o.set.Status.Channels}
 	}
-	// A channel without keys or a release has nothing to deliver, like that of a future environment.
+	// A channel without keys or a release has nothing to deliver, as for a future environment.
 	all = slices.DeleteFunc(all, func(c delivery) bool {
 		return !c.isNamed && c.err == nil && c.channel.Status.Stable == "" && len(o.keysOf(c.channel)) == 0
 	})

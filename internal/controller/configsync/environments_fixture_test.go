@@ -55,7 +55,7 @@ func (s *fixture) program(name string) {
 		template: {metadata: {labels: {app: NAME}}, spec: {containers: [{name: app, image: app, envFrom: [{configMapRef: {name: NAME}}]}]}}}}`, "NAME", name))
 }
 
-// removeProgram also stands in for the garbage collector.
+// removeProgram deletes a Deployment, and its ReplicaSets and pods, because envtest has no garbage collector.
 func (s *fixture) removeProgram(name string) {
 	deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: s.pay, Name: name}}
 	must(s.t, s.api.Delete(s.t.Context(), deployment))
@@ -76,7 +76,7 @@ func (s *fixture) podsOf(name string) (own []corev1.Pod) {
 	return own
 }
 
-// runs returns what a Deployment's pods have read at their start, in the form of commits.Lines.
+// runs returns the content that a Deployment's pods have read at their start, in the form of commits.Lines.
 func (s *fixture) runs(name string) string {
 	var all []string
 	for _, pod := range s.podsOf(name) {

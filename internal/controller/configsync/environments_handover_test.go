@@ -115,7 +115,7 @@ func (s *fixture) takeOverAndGiveBack(flags string, prunes, setFirst bool) {
 	// The operator keeps no field, with which this edit would conflict.
 	s.kubectlApply(flags, strings.ReplaceAll(strings.Join(byHand, "\n---\n"), "30s", "1m"))
 
-	// What a deploy tool applied before a takeover is deleted like any other child.
+	// A resource that a deploy tool applied before a takeover is deleted like any other child.
 	s.deliver("app", strings.ReplaceAll(withEnvironments, "30s", "1m"))
 	s.set(s.pay, "app", keys)
 	for name, kind := range children {

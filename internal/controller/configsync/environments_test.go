@@ -64,7 +64,7 @@ func TestEnvironmentsStopMistakes(t *testing.T) {
 	s.deliver("web", web("base/MODE: v1, prod/DB: own"))
 	s.equal("the child after the pause", s.field(export, "spec.reconcilePolicy"), "Managed")
 
-	// An export's mistake reaches the ConfigSet, and so does the API server's refusal of an export.
+	// An export's mistake reaches the ConfigSet, and so does the API server's rejection of an export.
 	withExport := func(fields string) string {
 		return strings.Replace(web("base/MODE: v1, prod/DB: own"), "{name: prod,", "{name: prod, export: {"+fields+"},", 1)
 	}
@@ -85,7 +85,7 @@ func TestEnvironmentsStopMistakes(t *testing.T) {
 	expectPods("the return", "MODE v2", "DB new\nMODE v2")
 }
 
-// TestEnvironmentsWithEverySource also has an environment without an export, and one whose first keys are imported.
+// TestEnvironmentsWithEverySource covers an environment without an export, and another whose first keys are imported.
 func TestEnvironmentsWithEverySource(t *testing.T) {
 	tier.Long(t)
 	s := fixtureWithKubelet(t, quick)
@@ -119,7 +119,7 @@ func TestEnvironmentsWithEverySource(t *testing.T) {
 	s.equal("the last rollout after the deletion of a child", s.lastRollout("web-qa"), rollout)
 }
 
-func TestEnvironmentsWriteNothingAtRest(t *testing.T) {
+func TestEnvironmentsWriteNothingWhileIdle(t *testing.T) {
 	tier.Long(t)
 	s := fixtureWithKubelet(t, quick)
 	s.program("web-prod")
@@ -133,7 +133,8 @@ func TestEnvironmentsWriteNothingAtRest(t *testing.T) {
 	s.awaitIdle(set)
 }
 
-// TestEnvironmentForcesOnlyNamedRefusal renames a file in one layer, beside a layer that is empty on purpose.
+// TestEnvironmentForcesOnlyNamedRefusal renames a file in only one layer, and forces that with the ConfigSet's
+// annotation.
 func TestEnvironmentForcesOnlyNamedRefusal(t *testing.T) {
 	tier.Long(t)
 	s := fixtureWithKubelet(t, quick)

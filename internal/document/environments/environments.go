@@ -34,7 +34,7 @@ type Entry struct {
 	HasExport bool
 }
 
-// Environment is an entry with everything that follows from its place in a ConfigSet.
+// Environment is an entry with the names and layers that follow from its ConfigSet and its position.
 type Environment struct {
 	Name string
 	// Channel names the ConfigChannel. Export names the ConfigExport, or is "" if there is none.
@@ -65,7 +65,7 @@ func Expand(set, prefix string, entries []Entry) (all []Environment) {
 	return all
 }
 
-// EmptyLayers returns the environment's layers that have none of some full keys.
+// EmptyLayers returns the environment's layers that contain no key. keys are full keys.
 func (e Environment) EmptyLayers(keys []string) []string {
 	return slices.DeleteFunc(slices.Clone(e.Layers), func(layer string) bool {
 		return slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, layer) })
@@ -73,7 +73,7 @@ func (e Environment) EmptyLayers(keys []string) []string {
 }
 
 // Check returns the first mistake in the environments of a ConfigSet with a prefix. keys has all its full keys,
-// including those of Secrets and imports. A ConfigSet without environments may have any keys.
+// including the keys of Secrets and imports. A ConfigSet without environments may have any keys.
 func Check(all []Environment, prefix string, keys []string) error {
 	if len(all) == 0 {
 		return nil
@@ -101,7 +101,7 @@ func Check(all []Environment, prefix string, keys []string) error {
 	return nil
 }
 
-// checkNames validates the environment's names, and compares them with those of the earlier entries.
+// checkNames validates the environment's names, and checks that no earlier entry has them.
 func (e Environment) checkNames(earlier []Environment) error {
 	switch {
 	case !validName.MatchString(e.Name) || e.Name+"/" == baseFolder:

@@ -49,7 +49,34 @@ func TestChannelAddsLayers(t *testing.T) {
 	commit("base/a: base, qa/a: qa", "app/base/ app/qa/", "a:qa")
 }
 
-// TestAddedLayerGetsTrial adds a layer whose value crashes the pods, and then one that works.
+// TestChannelAddsLayerWithApprovers adds a layer and reverts that. Each commit needs an approval, and no admin.
+func TestChannelAddsLayerWithApprovers(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
+	reviewer := s.enforceWithReviewer()
+	s.operate(quick, false)
+	s.put(s.pay, "app/base/a", "base")
+	s.put(s.pay, "app/qa/a", "qa")
+	s.await(s.channel(s.pay, "layers: [app/base/]"), "Synced")
+	export := s.export(s.pay, "web", "source: {channel: live}")
+	s.awaitData(export, "a:base")
+	s.addReviewer()
+	for _, commit := range []struct{ layers, before, after string }{
+		{"app/base/ app/qa/", "a:base", "a:qa"},
+		{"app/base/", "a:qa", "a:base"},
+	} {
+		live := s.await(s.channel(s.pay, "layers: ["+strings.ReplaceAll(commit.layers, " ", ", ")+"]"), "AwaitingApproval")
+		s.equal("the content before the approval", s.field(configMapOf(export), "data"), "map["+commit.before+"]")
+		unchanged := store.ChannelWriteOptions{IfRevision: s.storedChannel().Revision}
+		_, err := reviewer.ApproveRollout(t.Context(), s.pay, "live", unchanged)
+		must(t, err)
+		s.awaitData(export, commit.after)
+		s.awaitLayers(commit.layers)
+		s.await(live, "Synced")
+	}
+}
+
+// TestAddedLayerGetsTrial adds a layer whose value crashes the pods, and then a layer that works.
 func TestAddedLayerGetsTrial(t *testing.T) {
 	tier.Long(t)
 	for name, sources := range map[string][2]string{
@@ -135,7 +162,9 @@ func TestCheckOfRetiredChannel(t *testing.T) {
 	s := sharedKube(t).newFixture(t, 1)
 	s.operate(quick, false)
 	const schema = `schemas: {base/: '{"properties": {"db": {"required": ["pool"]}}}'}, `
-	const kept = `base/app.yaml: "mode: good", prod/app.yaml: "db: {pool: 1}"`
+	const base = `base/app.yaml: "mode: good"`
+	const withProd = base + `, prod/app.yaml: "db: {pool: 1}"`
+	kept := withProd
 	s.await(s.set(s.pay, "app", "prefix: app/, "+schema+`data: {`+kept+`, qa/app.yaml: "db: {pool: 2}"}`), "Synced")
 	s.syncedChannel("prod", "layers: [app/base/, app/prod/]")
 	s.syncedChannel("qa", "layers: [app/base/, app/qa/]")
@@ -156,6 +185,11 @@ func TestCheckOfRetiredChannel(t *testing.T) {
 	check("no ConfigChannel", 2, emptied)
 	check("both", 2, emptied, prod, s.manifest("ConfigChannel", "qa", "prefix: app/, layers: [app/base/, app/qa/]"))
 	check("an export of qa", 2, emptied, prod, s.manifest("ConfigExport", "web", "source: {channel: qa}"))
+	kept = base
+	check("the last channels", 0, "the manifests retire channel prod")
+	kept = base + `, production/app.yaml: "db: {pool: 1}"`
+	check("a renamed folder", 2, emptied)
+	kept = withProd
 
 	_, err := s.store.StartRollout(t.Context(), s.pay, "qa", store.StartOptions{})
 	must(t, err)

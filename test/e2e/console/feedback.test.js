@@ -115,6 +115,27 @@ test("the Start dialog pads its fields, and after a lost reply it recognizes the
   assert.equal((await readChannel('lost')).rollout.id, rollout.id);
 });
 
+test("the editor's colours and cursor follow the format that the node reports", async (t) => {
+  await put(cluster, 'colours/web.env.local', 'HOST=h\nPOOL=8\n');
+  await put(cluster, 'colours/spring.env.name', 'HOST=h\nPOOL=8\n');
+  const page = await visit(t, '#/edit/colours/web.env.local?field=/POOL');
+  await editor(page).waitFor();
+  await page.keyboard.type('9');
+  assert.equal(await editor(page).inputValue(), 'HOST=h\nPOOL=9\n');
+  await see(page.locator('.syntax-name'), 'POOL');
+
+  await go(page, '#/edit/colours/spring.env.name?field=/POOL');
+  await see(page, 'Line 1 of 3');
+  await page.keyboard.type('9');
+  await see(page, 'Ready to publish');
+  assert.deepEqual([await editor(page).inputValue(), await page.locator('.syntax-name').count()], ['9HOST=h\nPOOL=8\n', 0]);
+
+  await go(page, '#/edit/colours/');
+  await page.getByLabel('Key', { exact: true }).fill('new.toml');
+  await editor(page).fill('size = 1');
+  await see(page.locator('.syntax-name'), 'size');
+});
+
 test('a key press in a long file draws only its own line again', async (t) => {
   await commit(cluster, 'long', { 'app.yaml': lines(5000) });
   const page = await visit(t, '#/edit/long/app.yaml');

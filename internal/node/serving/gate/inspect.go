@@ -60,6 +60,7 @@ func (c *Call) inspect(ctx context.Context, view *config.View, txn config.Txn) (
 	}
 	inspection := Inspection{Inspection: all}
 	inspection.Findings = nil
+	check := c.lintIn(view, txn.Namespace)
 	for _, f := range all.Findings {
 		f, isVisible := c.redactFinding(txn.Namespace, f)
 		// Redaction can make consecutive findings equal. Keep only one of them.
@@ -69,6 +70,8 @@ func (c *Call) inspect(ctx context.Context, view *config.View, txn config.Txn) (
 		switch {
 		case f.IsLimit:
 			f.Kind = config.FindingRender // The value may be valid, but no render can read it.
+		case f.Kind == config.FindingSyntax && check.KeepsComments(txn, f.Key):
+			f.Warning, f.Message = true, lint.CommentsWarning
 		case f.Kind == config.FindingStore && all.Quota != config.OutcomeApplied:
 			f.Message = c.describeQuotaFinding(txn, all.Quota)
 		}
@@ -76,7 +79,6 @@ func (c *Call) inspect(ctx context.Context, view *config.View, txn config.Txn) (
 			inspection.Add(f)
 		}
 	}
-	check := c.lintIn(view, txn.Namespace)
 	check.AddValueFindings(txn, &inspection.Inspection)
 	if c.needsOwnerWarnings() {
 		inspection.Owners = check.AddOwnerFindings(&inspection.Inspection)

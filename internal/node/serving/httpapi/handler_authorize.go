@@ -87,6 +87,7 @@ func newGateRequest(row *route, w http.ResponseWriter, r *http.Request, to targe
 	isDryRun := to.query.Has("dry-run") || row.path == "/v1/check" || row.path == "/v1/edit/{namespace}"
 	request.Lint.WantsFieldWarnings, request.Lint.WantsSkipped = wantedFieldWarnings(r, isDryRun)
 	if isDryRun {
+		_, request.Lint.ToleratesComments = preference(r, "tolerate-comments")
 		return request, nil
 	}
 

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"net/http"
 
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/internal/node/serving/lint"
 	"github.com/conclave-dev/conclave/pkg/client"
@@ -47,6 +48,9 @@ func (h *Handler) postCheck(w http.ResponseWriter, r *http.Request, to target) e
 			w.Header().Set("Conclave-Undo-Warning", warning)
 		}
 	}
+	if format := formatOfSinglePut(txn); format != "" {
+		w.Header().Set("Conclave-Format", string(format))
+	}
 	reply := client.CheckResult{
 		Revision: meta.Revision,
 		Accepted: inspection.Accepted,
@@ -80,4 +84,13 @@ func (h *Handler) postCheck(w http.ResponseWriter, r *http.Request, to target) e
 		reply.Findings = append(reply.Findings, body)
 	}
 	return writeJSON(w, meta, reply)
+}
+
+// formatOfSinglePut returns the format in which the node parses the value of a transaction with one put, or "". The
+// console's editor needs the format for its colours and its cursor.
+func formatOfSinglePut(txn config.Txn) document.Format {
+	if len(txn.Then) != 1 || len(txn.Else) > 0 || txn.Then[0].Kind != config.OperationPut {
+		return ""
+	}
+	return document.FileFormat(document.Part{Key: txn.Then[0].Key, MediaType: txn.Then[0].MediaType})
 }

@@ -57,6 +57,8 @@ type Options struct {
 	WantsFieldWarnings, WantsSkipped bool
 	// Templates names the files that needn't parse.
 	Templates skipsyntax.Patterns
+	// ToleratesComments asks a dry run for a warning instead of an error, if a JSON file keeps having comments.
+	ToleratesComments bool
 }
 
 // Check checks one request's change of a namespace against a view.

@@ -29,7 +29,7 @@ const QUOTED = String.raw`"[^"\\]*(?:\\[^][^"\\]*)*"|'[^']*(?:''[^']*)*'`;
 // A multi-line string of TOML: """text""" or '''text'''. The text may end in one or two quotes, hence {3,5}.
 const TRIPLE_QUOTED = String.raw`"""(?:[^\\]|\\[^])*?"{3,5}|'''[^]*?'{3,5}`;
 
-// The next three patterns split a text into tokens for readFlow. Each matches one token, and sets group 1 if that is
+// The next three patterns split a text into tokens for readFlow. Each matches one token, and sets group 1 for
 // white space or a comment.
 //
 // A JSON token is a string, a bare word such as 12 or true, or one character of punctuation.
@@ -52,23 +52,6 @@ const TOML_NAME = RegExp(String.raw`${QUOTED}|[\w-]+`, 'g');
 const YAML_NAME = RegExp(String.raw`^(${QUOTED}|[^\s"'{[#|>&!](?:(?! #).){0,1024}?) *:(?=\s|$)`);
 /** Matches a quoted YAML value, or a plain value up to a comment or the end of its line. */
 const SCALAR = RegExp(String.raw`${TRIPLE_QUOTED}|${QUOTED}|.*?(?=[ \t]#|$)`, 'my');
-/** @type {[RegExp, Syntax][]} */
-const FILE_NAMES = [
-  [/\.jsonc?$/i, 'json'], [/\.ya?ml$/i, 'yaml'], [/\.toml$/i, 'toml'], [/\.properties$/i, 'properties'],
-  [/\.env([._-][^/]*)?$|(^|\/)(\.flaskenv|env[._-](example|sample|template|dist))$/i, 'dotenv']
-];
-
-/**
- * Guesses a file's syntax, for the editor's colours and cursor. Only the node knows whether a file has fields.
- * @param {string} key
- * @param {string} [type]
- * @returns {Syntax | undefined}
- */
-export function syntaxOf(key, type = '') {
-  if (type.endsWith('; fields=none')) return undefined; // A property such as app.env is only named like a file.
-  if (/[/+]json\s*(;|$)/i.test(type)) return 'json';
-  return /[/+-]yaml\s*(;|$)/i.test(type) ? 'yaml' : FILE_NAMES.find(([name]) => name.test(key))?.[1];
-}
 
 /** Splits a JSON pointer into unescaped names: /db/a~1b gives ['db', 'a/b']. @param {string} pointer */
 export const namesOf = (pointer) =>
@@ -149,7 +132,7 @@ const dottedPointer = (parent, name) =>
   (name.match(TOML_NAME) ?? []).reduce((pointer, part) => pointerTo(pointer, part), parent);
 
 /**
- * Records a field's span, unless it lies beyond MAX_DEPTH, or repeats an earlier field.
+ * Records a field's span, unless it is deeper than MAX_DEPTH, or repeats an earlier field.
  * @param {Outline} spans
  * @param {string} pointer
  * @param {Span} span
@@ -208,7 +191,7 @@ function readFlow(text, at, pointer, outerSpan, spans, tokens = FLOW_TOKEN) {
     const start = at;
     const parent = enclosing.at(-1);
     at += token.length;
-    // A comma ends a member even if that had no value, as in YAML's {a, b}.
+    // A comma ends a member even if the member has no value, as in YAML's {a, b}.
     if (token === ',') awaitingValue = undefined;
     if (spaceOrComment || token === ',' || token === nameSeparator) continue;
     if (token === '}' || token === ']') {

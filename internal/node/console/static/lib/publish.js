@@ -1,10 +1,9 @@
 // Checks and publishes the tray's items (the user's pending changes) as one transaction.
 import { forceHeader, jsonPost, messageHeader, post, request } from './http.js';
-import { syntaxOf } from './outline.js';
 import { Problem } from './problem.js';
 import { writeKey } from './store.js';
 import { storedValue, transaction } from './transaction.js';
-import { toEditor } from './value.js';
+/** @import {Syntax} from './outline.js' */
 /** @typedef {Parameters<typeof transaction>[0][number]} Item */
 
 /**
@@ -14,7 +13,7 @@ import { toEditor } from './value.js';
 
 /**
  * Reports whether items only go back to earlier values. The node never refuses its own reverts as harmful, so the
- * console overrides that refusal for these.
+ * console forces these writes.
  * @param {Item[]} items
  */
 const goBack = (items) => items.every(({ kind }) => kind === 'revert' || kind === 'restore');
@@ -22,51 +21,28 @@ const goBack = (items) => items.every(({ kind }) => kind === 'revert' || kind ==
 /** Reports whether a finding is a harm to readers, which the node refuses unless it is forced. @param {Finding} finding */
 export const isHarm = ({ kind, severity }) => kind === 'harm' && severity === 'error';
 
-/** @param {Finding} finding */
-const isSyntaxError = ({ kind, severity }) => kind === 'syntax' && severity === 'error';
-
 /**
- * Has the node check the items without writing them. Comments in a JSON file that already had some are only a
- * warning. `accepted` says that the store would take the items, at least with "Publish anyway".
+ * Has the node check the items without writing them. `accepted` says that the store would take the items, at least
+ * with "Publish anyway".
  * @param {Item[]} items
  * @param {AbortSignal} signal
  */
 export async function checkItems(items, signal) {
   const result = await check(items, signal, goBack(items));
   if (result.findings?.some(isHarm)) result.accepted = (await check(items, signal, true)).accepted;
-  for (const finding of result.findings?.filter(isSyntaxError) ?? []) {
-    const item = items.find(({ key }) => key === finding.key);
-    if (!item || !await keepsRelaxedJSON(item, signal)) continue;
-    Object.assign(finding,
-      { kind: 'warning', severity: 'warning', message: 'This file has comments or trailing commas, which a strict JSON reader refuses.' });
-  }
   return result;
 }
 
 /**
- * Reports whether a JSON file already had comments or trailing commas before its change (`base`), and whether both
- * that version and the new one (`value`) parse once those are allowed.
- * @param {Item} item
- * @param {AbortSignal} signal
+ * Returns the format in which the node parses a key with a media type, or undefined for plain text or after an error.
+ * @param {string} namespace @param {string} key @param {string} type @param {AbortSignal} signal
  */
-async function keepsRelaxedJSON(item, signal) {
-  const { key, base, value } = item;
-  if (syntaxOf(key) !== 'json' || !base?.text || !value?.text || isStrictJSON(base.text)) return false;
-  // Without a JSON media type, the node reads a file by its name, which allows comments.
-  const results = await Promise.all([base, value]
-    .map(({ text }) => check([{ ...item, value: { type: 'text/plain', text } }], signal, false)));
-  return !results.some(({ findings }) => findings?.some((finding) => isSyntaxError(finding) || isHarm(finding)));
-}
+export const readFormat = (namespace, key, type, signal) =>
+  request('check', jsonPost({ namespace, then: [{ op: 'put', key, type, text: '' }] }, { signal }))
+    .then(formatIn, () => undefined);
 
-/** @param {string} text */
-function isStrictJSON(text) {
-  try {
-    JSON.parse(toEditor(text));
-    return true;
-  } catch {
-    return false;
-  }
-}
+/** @param {{headers: Headers}} reply of a check */
+const formatIn = ({ headers }) => /** @type {Syntax | undefined} */ (headers.get('Conclave-Format') ?? undefined);
 
 /**
  * When each item first got a saveAdvice. The tray publishes only if its last check repeats the findings that it has
@@ -90,19 +66,20 @@ function saveAdvice(item) {
 }
 
 /**
- * Sends the transaction to the node's check. `accepted` says that the store would take it.
+ * Sends the transaction to the node's check. `accepted` says that the store would take it. Only a single value has a
+ * `format`.
  * @param {Item[]} items
  * @param {AbortSignal} signal
  * @param {boolean} force
- * @returns {Promise<{accepted: boolean, findings?: Finding[], more?: boolean}>}
+ * @returns {Promise<{accepted: boolean, findings?: Finding[], more?: boolean, format?: Syntax}>}
  */
 async function check(items, signal, force) {
-  const options = jsonPost(transaction(items), { headers: forceHeader(force), signal });
-  return request('check', options).then(({ body, headers }) => {
-    const warning = headers.get('Conclave-Undo-Warning');
-    if (!warning) return body;
+  const headers = { Prefer: 'tolerate-comments', ...forceHeader(force) };
+  return request('check', jsonPost(transaction(items), { headers, signal })).then((reply) => {
+    const warning = reply.headers.get('Conclave-Undo-Warning');
+    if (!warning) return { ...reply.body, format: formatIn(reply) };
     const message = `${warning[0].toUpperCase()}${warning.slice(1)}. ${saveAdvice(items[0])}`;
-    return { ...body, findings: [...body.findings, { kind: 'warning', severity: 'warning', message }] };
+    return { ...reply.body, findings: [...reply.body.findings, { kind: 'warning', severity: 'warning', message }] };
   }, async (error) => {
     const { key } = items[0];
     const reply = await createSingleKey(items, error, { dryRun: true, force, signal }).catch((refusal) =>

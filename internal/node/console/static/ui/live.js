@@ -1,7 +1,7 @@
 // Page regions that load their data and stay current. After a failure, they keep their last content.
 import { token } from '../lib/credential.js';
 import { fill, h, refill } from '../lib/dom.js';
-import { emit, keepFresh } from '../lib/events.js';
+import { childController, emit, keepFresh } from '../lib/events.js';
 import { Problem } from '../lib/problem.js';
 import { button, loading, problemNotice } from './parts.js';
 import { signInPrompt } from './signin.js';
@@ -13,7 +13,7 @@ import { signInPrompt } from './signin.js';
  * @param {() => Promise<unknown>} task
  */
 export async function runWithStatus(status, task) {
-  // Only a change of access lifts this refusal, and that replaces the page. Asking again would fill the audit log.
+  // Only a change of access ends this error, and that replaces the page. Asking again would fill the audit log.
   if (status.dataset.needsToken) return true;
   try {
     await task();
@@ -49,4 +49,17 @@ export function liveView(signal, load, render, schedule) {
   }));
   schedule?.(signal, refresh);
   return h('div', { class: 'stack' }, status, content);
+}
+
+/**
+ * Is like liveView, but stops after the first result, so that later changes don't replace what the user works in.
+ * @template T
+ * @param {AbortSignal} signal @param {() => Promise<T>} load @param {(data: T) => Child} render
+ */
+export function loadOnce(signal, load, render) {
+  const opening = childController(signal);
+  return liveView(opening.signal, load, (data) => {
+    opening.abort();
+    return render(data);
+  });
 }

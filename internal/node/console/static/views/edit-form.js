@@ -3,7 +3,7 @@ import { fill, h, refill } from '../lib/dom.js';
 import { childController, keepFresh, on, sleep } from '../lib/events.js';
 import { connection } from '../lib/http.js';
 import { Problem } from '../lib/problem.js';
-import { lineAt, namesOf, nearestSpan, outline, syntaxOf } from '../lib/outline.js';
+import { lineAt, namesOf, nearestSpan, outline } from '../lib/outline.js';
 import { checkItems } from '../lib/publish.js';
 import { may } from '../lib/rights.js';
 import { isPrefix, link } from '../lib/route.js';
@@ -21,6 +21,7 @@ import { openTray, stageOrAsk } from '../ui/tray.js';
 import { conflictPanel } from './conflict.js';
 import { EditorSidebar, sourceField } from './editor-sidebar.js';
 /** @import {Draft, Item} from '../lib/edit-store.js' */
+/** @import {Syntax} from '../lib/outline.js' */
 /** @import {Finding as NodeFinding} from '../lib/publish.js' */
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Value} from '../lib/value.js' */
@@ -86,8 +87,13 @@ export class Editor {
    */
   theirs;
 
-  /** @param {Context} context @param {Draft} draft @param {boolean} [isPrefilled] with an inherited field */
-  constructor(context, draft, isPrefilled) {
+  /**
+   * `isPrefilled` is set if the text has gained an inherited field. `format` is needed to select the URL's field.
+   * @param {Context} context @param {Draft} draft @param {{isPrefilled?: boolean, format?: Syntax}} options
+   */
+  constructor(context, draft, { isPrefilled, format }) {
+    // The format that the node has last reported for the key and its media type.
+    this.format = format;
     // A field that the user only looked at must not stay as a draft, or a later edit would publish it.
     this.prefilled = isPrefilled ? draft : undefined;
     this.context = context;
@@ -153,12 +159,11 @@ export class Editor {
    */
   selectField(pointer) {
     const { text } = this.code;
-    const syntax = syntaxOf(this.context.path, this.type.value);
-    if (!pointer || !syntax) return;
-    const spans = outline(text, syntax);
+    if (!pointer || !this.format) return;
+    const spans = outline(text, this.format);
     // Properties and dotenv files name a field db.host instead of /db/host, so try both forms.
     const span = spans.get(namesOf(pointer).join('.')) ?? spans.get(pointer);
-    const range = span && typedRange(text, span, syntax);
+    const range = span && typedRange(text, span, this.format);
     const nearest = span ?? nearestSpan(spans, pointer);
     if (range) this.code.select(range.from, range.to);
     else if (nearest) this.code.goTo(lineAt(text, nearest.start));
@@ -168,7 +173,7 @@ export class Editor {
   load({ key, type, text, base, over }) {
     this.key.value = key;
     this.type.value = type;
-    this.code.type = syntaxOf(key, type) ?? type;
+    this.code.type = this.format ?? type;
     this.userChoseType = type !== typeFor(key);
     this.code.encodingNotes = encodingLabels(text);
     this.original = text;
@@ -228,7 +233,6 @@ export class Editor {
     this.userChoseType ||= target === this.type;
     if (!this.userChoseType) this.type.value = typeFor(this.key.value);
     if (target === this.key) this.theirs = undefined;
-    this.code.type = syntaxOf(this.key.value, this.type.value) ?? this.type.value;
     this.changed();
   }
 
@@ -277,7 +281,9 @@ export class Editor {
       this.code.report([failedCheckFinding(result)]);
       return;
     }
-    const { findings = [], more } = result;
+    const { findings = [], more, format } = result;
+    this.format = format;
+    this.code.type = format ?? type;
     // An 'owner' finding says that a ConfigSet manages the key. It gets a notice above the editor instead of a line
     // in the list of findings.
     const ownerFinding = findings.find(({ kind }) => kind === 'owner');

@@ -1,19 +1,20 @@
 // Edits a key, or creates one if the path is a prefix. The edit goes to the change tray, conditional on the revision
 // that the user saw.
 import { fill, h } from '../lib/dom.js';
-import { childController } from '../lib/events.js';
 import { Problem } from '../lib/problem.js';
 import { withInheritedField } from '../lib/override.js';
+import { readFormat } from '../lib/publish.js';
 import { may, scopes } from '../lib/rights.js';
 import { isPrefix, link } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
 import { peekKey, revealEntry } from '../lib/store.js';
 import { edits, restoreContents, startingPoint } from '../lib/tray.js';
 import { isText, typeFor } from '../lib/value.js';
-import { liveView } from '../ui/live.js';
+import { loadOnce } from '../ui/live.js';
 import { button, emptyState, noAccess, toast } from '../ui/parts.js';
 import { Editor } from './edit-form.js';
 import { valueCard } from './value.js';
+/** @import {Syntax} from '../lib/outline.js' */
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Value} from '../lib/value.js' */
 /** @import {Context} from './workspace.js' */
@@ -30,33 +31,30 @@ export function editView(context) {
   const { namespace, path, query, caller, signal } = context;
   const draft = edits.drafts.get(link('edit', namespace, path));
   const drafted = () => draft && { key: draft.key, base: draft.base, over: draft.over, value: draft, isDraft: true };
-  const inheritedKey = query.get('inherits');
-  const ready = !draft?.stripped && !inheritedKey && drafted();
+  const [inheritedKey, field] = [query.get('inherits'), query.get('field')];
+  const ready = !draft?.stripped && !field && drafted();
   if (ready) return openEditor(context, ready);
   const mayWrite = isPrefix(path) ? scopes(caller, 'write', path).length > 0 : may(caller, 'write', path);
   if (!mayWrite && !draft) return noAccess('write');
   async function load() {
     if (draft) await restoreContents(draft);
     const contents = drafted() ?? await readContents(context);
-    if (!inheritedKey) return contents;
+    if (!field) return contents;
     // A draft must open even while the node is away.
-    const value = await withInheritedField(namespace, contents, inheritedKey, query.get('field') ?? '')
-      .catch(() => contents.value);
-    const isPrefilled = !draft && value !== contents.value;
-    return { ...contents, value, isPrefilled };
+    const value = inheritedKey
+      ? await withInheritedField(namespace, contents, inheritedKey, field).catch(() => contents.value)
+      : contents.value;
+    const format = await readFormat(namespace, path, typeOf(context, value), signal);
+    return { ...contents, value, format, isPrefilled: !draft && value !== contents.value };
   }
-  const opening = childController(signal);
-  return liveView(opening.signal, load, (contents) => {
-    opening.abort(); // Later changes must not replace the editor.
-    return openEditor(context, contents);
-  });
+  return loadOnce(signal, load, (contents) => openEditor(context, contents));
 }
 
 /**
  * What the editor starts with: the `value` to edit, and the stored entry `base` that it will replace. `over` is the
  * ID of the tray's item that the value builds on.
  * @typedef {{key: string, base: Entry | null, value: Value | null, over?: string, isDraft?: boolean,
- *   isPrefilled?: boolean}} Contents
+ *   isPrefilled?: boolean, format?: Syntax}} Contents
  */
 
 /** Returns the key's staged value, or else its stored value. @param {Context} context @returns {Promise<Contents>} */
@@ -91,9 +89,12 @@ function openEditor(context, contents) {
       button('Reveal and edit', reveal, 'primary')));
 }
 
+/** Returns the media type with which the editor starts. @param {Context} context @param {Value | null} value */
+const typeOf = ({ path, query }, value) => value?.type ?? query.get('type') ?? typeFor(path);
+
 /** Returns the editor, or a read-only card for a binary value. @param {Context} context @param {Contents} contents */
-function drawEditor(context, { key, base, value, over, isDraft, isPrefilled }) {
+function drawEditor(context, { key, base, value, over, isDraft, ...options }) {
   if (value && !isDraft && !isText(value)) return valueCard({ key, revision: 0, ...value });
-  const type = value?.type ?? context.query.get('type') ?? typeFor(context.path);
-  return new Editor(context, { key, type, text: value?.text ?? '', base, over }, isPrefilled).element;
+  const draft = { key, type: typeOf(context, value), text: value?.text ?? '', base, over };
+  return new Editor(context, draft, options).element;
 }

@@ -67,6 +67,7 @@ test('splices have the typed text, and none of the text around it', () => {
   const base = 'user: stored\r\nhost: stored\r\nport: stored';
   for (const [text, typed] of [
     [base, []], [`#\n${base}!`, ['#\n', '!']], [base.replace('host', 'name'), ['name']], ['', ['']], [base.replace('\r\nhost', '😀\r\nhost'), ['😀']],
+    [base.replaceAll('stored', 'stored2'), ['2', '2', '2']], [base.replace(/^(?=\w)/gm, '#'), ['#', '#', '#']],
   ]) {
     const splices = splicesBetween(base, text);
     assert.deepEqual([splices.map((splice) => splice.text), applySplices(base, splices)], [typed, text]);

@@ -127,16 +127,22 @@ function hunks(base, other) {
 }
 
 /**
- * Returns the splices that turn base into other. A changed line keeps its unchanged ends out of its splice.
+ * Returns the splices that turn base into other. They have only the changed characters, and none of the text between
+ * two changes of a line or of adjacent lines.
  * @param {string} base @param {string} other
  */
 export function splicesBetween(base, other) {
   const lines = splitLines(base);
   const offsets = [0];
   for (const line of lines) offsets.push(offsets[offsets.length - 1] + line.length);
-  return hunks(lines, splitLines(other)).map(({ start, end, text }) => {
-    const { head, tail } = commonEnds(base.slice(offsets[start], offsets[end]), text);
-    return { start: offsets[start] + head, end: offsets[end] - tail, text: text.slice(head, text.length - tail) };
+  return hunks(lines, splitLines(other)).flatMap((hunk) => {
+    let end = offsets[hunk.start];
+    return compareWords(base.slice(end, offsets[hunk.end]), hunk.text).flatMap(([old, text]) => {
+      end += old.length;
+      const { head, tail } = commonEnds(old, text);
+      if (old === text) return [];
+      return { start: end - old.length + head, end: end - tail, text: text.slice(head, text.length - tail) };
+    });
   });
 }
 

@@ -94,6 +94,15 @@ test("Revert in one key's History warns of the revision's other keys before it s
   assert.equal(await control(page, /^Review/).count(), 0);
   await click(page, 'Revert 500 keys');
   await see(tray(page), '500 keys in one revision');
+
+  let batches = 0;
+  await go(page, '#/cluster');
+  page.on('request', (request) => { batches += Number(request.url().endsWith('/v1/batch')); });
+  await page.reload();
+  await page.locator('main h1').waitFor();
+  assert.ok(batches < 10, `the page waited for ${batches} requests to restore the tray, want fewer than 10`);
+  await openTray(page);
+  await see(tray(page), '500 keys in one revision');
 });
 
 test("a reload drops only the uploads that don't fit the browser's storage", async (t) => {

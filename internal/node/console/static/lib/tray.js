@@ -12,17 +12,21 @@ import { peekKey, readKeys, valueAt } from './store.js';
 
 export const edits = new EditStore({ read: readStorage, write: writeStorage, isSensitive, notify: emit });
 
+/** Returns the stored keys whose values an edit may have. @param {Edit} edit */
+const keysIn = ({ key, source }) => [key, source?.key ?? []].flat();
+
 /**
- * Gives a stripped edit its contents back. It throws the node's refusal if they have a value that the caller may not
- * read. Without `reveal`, an edit stays stripped rather than fetch a sensitive value.
+ * Gives a stripped edit its contents back. It throws the node's error if they have a value that the caller may not
+ * read. Without `reveal`, an edit stays stripped rather than fetch a sensitive value. `wasRead` says that the node has
+ * just allowed a read of the edit's keys.
  * @param {Edit} edit
  */
-export async function restoreContents(edit, reveal = true) {
+export async function restoreContents(edit, { reveal = true, wasRead = false } = {}) {
   if (!edit.stripped) return;
-  const { namespace, key, base, source, kind = 'edit' } = edit;
+  const { namespace, base, source, kind = 'edit' } = edit;
   const { epoch } = connection;
   try {
-    await readKeys(namespace, [key, source?.key ?? key], false);
+    if (!wasRead) await readKeys(namespace, keysIn(edit), false);
     edit.wasSensitive = false; // The reply has named the sensitive prefixes.
   } catch (error) {
     // A new key that the user typed or uploaded has no stored value.
@@ -58,7 +62,7 @@ async function probeNewKeys() {
 }
 
 /**
- * Ends `edits.cover`. It restores the edits that the caller may read, and gives the caller those of earlier identities.
+ * Ends `edits.cover`. It restores the edits that the caller may read, and gives it the edits of earlier identities.
  * The others stay stripped, so no view can show them.
  */
 export async function uncoverEdits() {
@@ -66,8 +70,14 @@ export async function uncoverEdits() {
   const who = session.caller?.who;
   if (tokenHasEnded()) edits.save();
   if (!who) return;
-  // The tray and the editor try again, and show the error.
-  await Promise.allSettled(edits.all.map((edit) => restoreContents(edit, false)));
+  for (const namespace of new Set(edits.all.map((edit) => edit.namespace))) {
+    // The page waits for this, so a full tray must not cost a request for each edit, unless the batch fails.
+    const group = edits.all.filter((edit) => edit.namespace === namespace);
+    const wasRead = await readKeys(namespace, group.flatMap(keysIn), false).then(() => true, () => false);
+    if (epoch !== connection.epoch) return;
+    // After an error, the tray and the editor try again, and show it.
+    await Promise.allSettled(group.map((edit) => restoreContents(edit, { reveal: false, wasRead })));
+  }
   const namespaces = edits.foreignNamespaces(who);
   const callers = await Promise.all(namespaces.map((namespace) => get('whoami', { namespace }).catch(() => undefined)));
   if (epoch !== connection.epoch) return;

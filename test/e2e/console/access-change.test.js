@@ -1,4 +1,4 @@
-// What an open tab shows after its access has changed, and what the user keeps.
+// After a change of access, an open tab drops its stored values and keeps the user's text.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { checkAccessible, launch, open } from './harness/browser.js';

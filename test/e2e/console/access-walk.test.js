@@ -41,10 +41,10 @@ const ADDRESSES = {
   rollouts: ['app/?channel=prod'],
 };
 const STORE_ADDRESSES = { search: ['?search=password'] };
-/** Every other page must show the marker, so a new page fails until it has a place here or above. */
+/** Every other page must show the marker, so a new page fails until it is listed here or above. */
 const WITHOUT_VALUES = ['releases', 'readers', 'schemas', 'access', 'cluster'];
 
-/** Opens a tab whose `settle` waits until it has loaded all that it asks for. */
+/** Opens a tab whose `settle` waits until all its requests have ended. */
 async function openTab(t, hash) {
   const page = await open(t, browser, `${cluster.url}/console/${hash}`, { failedRequests: /40[0-9]/ });
   const running = new Set();
@@ -86,7 +86,7 @@ const EDITING = [
   }],
 ].map(([name, act]) => ({ name, address: '#/edit/pay/app/prod/db.yaml', act }));
 
-/** Presses a page's button with a label, and opens the tray if that has staged a change. */
+/** Presses a page's button with a label, and opens the tray if the button has staged a change. */
 async function press(page, label) {
   await page.locator('main button').evaluateAll((all, wanted) => all.find((one) => (one.ariaLabel ?? one.textContent) === wanted).click(), label);
   await page.settle();
@@ -137,6 +137,7 @@ async function walk(t, page, who, changes, notice = (change) => change().then(()
   for (const { name, before, after: changed } of changes) {
     await t.test(name, async () => {
       for (const { name: scene, address, act } of scenes) {
+        await go(page, '#/nowhere'); // Otherwise the last scene would load once more.
         await setAccess(who, before);
         await heartbeat(page);
         await enter(page, address);

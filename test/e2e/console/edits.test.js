@@ -42,7 +42,7 @@ async function promotion(random, format, key, awkward) {
   return pointer && { result: await copyField(cluster, key, pointer, source, target), want: { ...into, [pointer]: from[pointer] }, story: { pointer, source, target } };
 }
 
-/** Reverts an edit after somebody edited other fields. Each edit changes, removes or adds one or two fields. */
+/** Reverts an edit after another user edited other fields. Each edit changes, removes or adds one or two fields. */
 async function revert(random, format, key, awkward) {
   const fields = randomFields(random, awkward);
   const free = paths(fields);

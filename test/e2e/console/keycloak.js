@@ -76,7 +76,7 @@ async function logInByDevice(t, user, name) {
 /** Makes the next command renew the ID token. */
 const outdate = (user) => writeFileSync(user.file, JSON.stringify([{ ...user.session, renew: new Date(0), expires: new Date(0) }]));
 
-async function story(t, startSite) {
+async function runScenario(t, startSite) {
   const realm = await new Realm().create();
   const site = await startSite(t, { issuer: realm.issuer, clientID: 'conclave' });
   await realm.register(site.url);
@@ -142,6 +142,6 @@ async function story(t, startSite) {
 }
 
 describe('Keycloak', { concurrency: true }, () => {
-  test('a local node', (t) => story(t, localSite));
-  test('the image on Kubernetes', { skip: !CONCLAVE_IMAGE }, (t) => story(t, kubernetesSite));
+  test('a local node', (t) => runScenario(t, localSite));
+  test('the image on Kubernetes', { skip: !CONCLAVE_IMAGE }, (t) => runScenario(t, kubernetesSite));
 });

@@ -38,7 +38,7 @@ async function logIn(t, user, name, answer) {
   return command.ended;
 }
 
-async function refusal(token) {
+async function rejectionCause(token) {
   const reply = await fetch(`${cluster.url}/v1/kv/pay/pool`, { headers: { Authorization: `Bearer ${token}` } });
   const { cause, detail } = await reply.json();
   assert.equal(reply.status, 401);
@@ -138,7 +138,7 @@ test('a rotated signing key works at once, and the withdrawn one ends', async ()
   provider.rotateKey();
   outdate(alice);
   await alice.run(['get', 'pay', 'pool']);
-  assert.equal(await refusal(old), 'unknown_key');
+  assert.equal(await rejectionCause(old), 'unknown_key');
 });
 
 test('a watch, a long poll and the console command handle the expiry of an ID token', async (t) => {
@@ -168,8 +168,8 @@ test('a watch, a long poll and the console command handle the expiry of an ID to
 
 test('each refused token gets a cause and a remedy', async (t) => {
   const now = Math.floor(Date.now() / 1000);
-  assert.equal(await refusal(provider.token('alice', { aud: 'wiki' })), 'audience');
-  assert.equal(await refusal(provider.token('alice', { iat: now - 600, exp: now - 1 })), 'expired');
+  assert.equal(await rejectionCause(provider.token('alice', { aud: 'wiki' })), 'audience');
+  assert.equal(await rejectionCause(provider.token('alice', { iat: now - 600, exp: now - 1 })), 'expired');
 
   const user = new User(cluster);
   const { status, output } = await logIn(t, user, 'unverified');
@@ -180,13 +180,13 @@ test('each refused token gets a cause and a remedy', async (t) => {
   const account = { sub: 'system:serviceaccount:pay:app', nbf: now, email: undefined, 'kubernetes.io': { namespace: 'pay', serviceaccount: { name: 'app' } } };
   provider.writeIdentityFile({ audience: 'cfg.pay.svc', issuers: [{ name: issuer }], keys: [] });
   await until('the node reloads', () => node.output.includes('cfg.pay.svc'));
-  assert.equal(await refusal(provider.token('alice', { ...account, iss: issuer, aud: 'cfg.pay.svc' })), 'issuer');
-  assert.equal(await refusal(provider.token('alice', account)), 'name');
+  assert.equal(await rejectionCause(provider.token('alice', { ...account, iss: issuer, aud: 'cfg.pay.svc' })), 'issuer');
+  assert.equal(await rejectionCause(provider.token('alice', account)), 'name');
 
   const bob = provider.token('bob');
   await cluster.request('GET', '/v1/kv/pay/pool', { token: bob });
   await user.run(['access', 'revoke', 'person:Bob@Example.com'], { env: { CONCLAVE_ADMIN_TOKEN: cluster.adminToken } });
-  assert.equal(await refusal(bob), 'revoked');
+  assert.equal(await rejectionCause(bob), 'revoked');
 });
 
 test('tokens work while the provider is down, until they expire or the node restarts', async () => {
@@ -199,7 +199,7 @@ test('tokens work while the provider is down, until they expire or the node rest
   assert.match(await alice.run(['get', 'pay', 'pool'], { status: 1 }), /renew your sign-in: reach the provider/);
   await node.kill();
   await node.start();
-  assert.equal(await refusal(alice.session.idToken), 'no_keys');
+  assert.equal(await rejectionCause(alice.session.idToken), 'no_keys');
   await cluster.request('GET', '/v1/kv/pay/pool');
   provider.down = false;
   await node.kill();

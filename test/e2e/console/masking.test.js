@@ -66,7 +66,7 @@ async function spyOn(t) {
   return page;
 }
 
-/** Waits until the page has loaded all that it asks for, with every section open. Returns the leaks. */
+/** Waits until all requests of the page have ended, with every section open. Returns the leaks. */
 async function settle(page) {
   await until(`${page.url()} loads`, () => page.evaluate(async () => {
     for (let frame = 0; frame < 3; frame++) {

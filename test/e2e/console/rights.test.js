@@ -1,4 +1,4 @@
-// Open pages and the tray follow the rights of their user, and say what is missing.
+// Open pages and the tray follow their user's permissions, and name a missing one.
 // Tier: ci
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';

@@ -1,5 +1,5 @@
 // Tier: ci
-// Staging and prod in one namespace: every running value is what that environment's reader got.
+// Staging and prod in one namespace: every running value equals the value that the environment's reader got.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -76,7 +76,7 @@ function render() {
   page.show?.(route);
 }
 
-/** Reports whether a caller has no token, and no right without one. @param {Caller} [caller] */
+/** Reports whether a caller has no token, and no rule grants it anything. @param {Caller} [caller] */
 const isShutOut = (caller) => caller?.who === 'anonymous' && caller.mode === 'enforced' && caller.grants.length === 0;
 
 /**

@@ -70,13 +70,13 @@ export const tray = (page) => page.getByRole('dialog', { name: 'Review changes' 
 /** Waits until the page no longer holds a text, visible or not. */
 export const seeNo = (page, text) => until(`the page has no ${text}`, async () => !(await page.content()).includes(text));
 
-/** Returns all that a tab holds: its document, the text in its fields, and the browser's storage. */
+/** Returns a tab's contents: its document, the text in its fields, and the browser's storage. */
 export const everythingIn = (page) => page.evaluate(() => JSON.stringify([
   document.documentElement.outerHTML, [...document.querySelectorAll('input, textarea')].map(({ value }) => value),
   sessionStorage, localStorage, history.state,
 ]));
 
-/** Hides or shows a tab. Playwright keeps every tab visible, so the page is only told so. */
+/** Hides or shows a tab. Playwright keeps every tab visible, so this only fakes the property and its event. */
 export const setHidden = (page, hidden) => page.evaluate((value) => {
   Object.defineProperty(document, 'hidden', { value, configurable: true });
   document.dispatchEvent(new Event('visibilitychange'));

@@ -117,7 +117,7 @@ const MAX_CHECKED_KEYS = 20;
  * @param {string} namespace @param {{who?: string[], keys?: string[], sensitive?: string}} names
  */
 export async function unmatchedIn(namespace, { who = [], keys = [], sensitive }) {
-  /** Returns the first key with a prefix, '' if there is none, or undefined if that is unknown. @param {string} prefix */
+  /** Returns the first key with a prefix, '' if no key has it, or undefined after an error. @param {string} prefix */
   const firstKey = (prefix) => get(`keys/${namespace}`, { prefix, limit: 1 })
     .then(({ entries }) => entries[0]?.key ?? '', () => undefined);
   const texts = [];

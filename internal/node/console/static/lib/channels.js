@@ -32,7 +32,7 @@ export const listChannels = (viewScope) => listOverlapping('channels', viewScope
 
 /** Like listChannels, but returns an empty list if the caller lacks permission. @param {ViewScope} viewScope */
 export const visibleChannels = (viewScope) =>
-  listChannels(viewScope).catch((error) => ([401, 403].includes(error.status) ? [] : Promise.reject(error)));
+  listChannels(viewScope).catch((error) => (error.isDenial ? [] : Promise.reject(error)));
 
 /** Returns the running rollout, if there is one. @param {Channel} channel */
 export const runningRollout = ({ rollout }) => (rollout?.state === 'running' ? rollout : undefined);
@@ -69,7 +69,7 @@ export const lastReversal = ({ rollout }) =>
 
 /**
  * Lists the keys that still have a change of a channel's withdrawn or undone rollouts. It returns undefined if the
- * node can't tell. Without a release or a revision, it checks the stored keys.
+ * request fails. Without a release or a revision, it checks the stored keys.
  * @param {{namespace: string, signal: AbortSignal}} viewScope
  * @param {Channel} channel
  * @param {{release?: string, revision?: number, prefix?: string}} source
@@ -84,7 +84,7 @@ export function readWithdrawn({ namespace, signal }, { name, policy }, { release
 const MAX_WITHDRAWALS = 5;
 
 /**
- * Lists a channel's newest withdrawals since its stable release, or none if the node can't tell.
+ * Lists a channel's newest withdrawals since its stable release, or none if the request fails.
  * @param {{namespace: string, signal: AbortSignal}} viewScope
  * @param {Channel} channel
  * @returns {Promise<Reversal[]>}
@@ -128,7 +128,7 @@ export const ifUnchanged = ({ revision }) => ({ 'If-Match': `"${revision}"` });
 
 /**
  * Sends a rollout action, such as {action: 'approve'}. `extraHeaders` may hold a condition from ifUnchanged, or a
- * message. `prefix` must cover the channel's keys, and those of any release that the action names.
+ * message. `prefix` must cover the channel's keys, and the keys of any release that the action names.
  * @param {string} namespace
  * @param {Channel} channel
  * @param {object} action

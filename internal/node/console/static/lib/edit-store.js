@@ -16,7 +16,7 @@ import { contentsOf, isText, sameValue } from './value.js';
  * A change to one key.
  * - `base` is the entry that the user saw, or null if the key was absent.
  * - `value` is the new value, or null to delete the key.
- * - `over` is the ID of the item that the change was built on. If that is a new key of another name, it is renamed.
+ * - `over` is the ID of the item that the change was built on. A new key under another name is renamed.
  * - The `kind` 'promotion' is a copy from another environment, such as from staging/ to prod/.
  * - `source` is the stored version that the value was copied from. It has no revision if only a field was copied.
  * - `overwrites` marks a revert that would also undo a later change. `refusal` says why the node couldn't keep it.
@@ -31,8 +31,8 @@ import { contentsOf, isText, sameValue } from './value.js';
  * A change in the tray. Each change of its value or base gives it a new `id`.
  * - `read` is set once the key has been read from the node, whose reply says whether the key is sensitive.
  * - `value` is undefined while the item is stripped, or if a reload has dropped it.
- * - `skipped` is set if the item's checkbox is off, so that Publish leaves it in the tray. It is 'aside' if a way back
- *   has unticked the item, which lasts only as long as that is pending.
+ * - `skipped` is set if the item's checkbox is off, so that Publish leaves it in the tray. It is 'aside' if a rollback
+ *   has unticked the item, until that rollback leaves the tray.
  * @typedef {Omit<Proposal, 'value'> & Edit & {id: string, author: string, skipped?: boolean | 'aside'}} Item
  */
 /**
@@ -66,7 +66,7 @@ export function mergedText(base, mine, theirs) {
 }
 
 export class EditStore {
-  /** The items and drafts of all authors. Only those of `author` can be seen. @type {Item[]} */
+  /** The items and drafts of all authors. Views see only the work of `author`. @type {Item[]} */
   #items;
   /** Each draft follows the address of its editor. @type {[string, SavedDraft][]} */
   #drafts;
@@ -191,7 +191,7 @@ export class EditStore {
     this.save();
   }
 
-  /** Unticks all but the ways back, which must not take unfinished work along. @param {string} namespace */
+  /** Unticks all but the rollbacks, which must not take unfinished work along. @param {string} namespace */
   setOthersAside(namespace) {
     for (const item of this.items(namespace)) if (!item.messages) item.skipped ||= 'aside';
     this.save();
@@ -285,7 +285,7 @@ export class EditStore {
 
   /**
    * Saves the withheld contents too, unless they are sensitive. A sign-in at a provider unloads the page, which would
-   * lose the edits that nobody typed. The next page covers them again.
+   * lose the promotions, reverts and restores. The next page covers them again.
    */
   saveForSignIn() {
     const withContents = (/** @type {Item} */ item) =>

@@ -2,7 +2,7 @@
 
 /**
  * change: stored data may differ. session: a heartbeat ended. token: the identity changed.
- * signout: the user signed out, in any tab. access: the token, its rights or the sensitive prefixes changed.
+ * signout: the user signed out, in any tab. access: the token, its permissions or the sensitive prefixes changed.
  * sensitive: a reply named a new sensitive prefix. health: the cluster's health or the staleness of reads may differ.
  * @typedef {'change' | 'session' | 'token' | 'signout' | 'access' | 'drafts' | 'tray' | 'sensitive' | 'health'} Topic
  */
@@ -36,7 +36,7 @@ export function childController(parent) {
 }
 
 /**
- * Runs task now and after each notification, never concurrently. The pause between runs
+ * Runs task now and after each notification, never concurrently. The delay between runs
  * grows with their duration, which limits the load on a busy store. Returns a function that asks for another run.
  * @param {AbortSignal} signal
  * @param {() => Promise<boolean>} task returns false to be retried
@@ -64,7 +64,7 @@ export function keepFresh(signal, task, topic = 'change') {
 }
 
 /**
- * Calls refresh periodically while the tab is visible, for what creates no revision, such as the reports of readers.
+ * Calls refresh periodically while the tab is visible, for data that creates no revision, such as readers' reports.
  * @param {AbortSignal} signal
  * @param {() => unknown} refresh
  */

@@ -107,7 +107,7 @@ export function clusterName(cluster, host) {
 }
 
 /**
- * Describes the limits that are nearly full. Those of the whole store come first, so that full namespaces can't hide
+ * Describes the limits that are nearly full. The whole store's limits come first, so that full namespaces can't hide
  * them.
  * @param {Limit[]} limits the fullest first
  * @returns {Finding[]}

@@ -49,7 +49,7 @@ export async function stream(path, { query = {}, reveal, ...options }) {
   await renewIfDue();
   // Prefer: hide-sensitive asks the node to leave out sensitive values. A listing or a diff mixes them with other
   // values, so if only the page hid them, they would reach the browser although the user never asked to see them.
-  // With allow-anonymous, whoami also reports the rights of a caller without a token.
+  // With allow-anonymous, whoami also reports the permissions of a caller without a token.
   const Prefer = reveal ? 'allow-anonymous' : 'allow-anonymous, hide-sensitive';
   const headers = { ...(token && { Authorization: `Bearer ${token}` }), Prefer, ...options.headers };
   for (const [name, value] of Object.entries(headers)) {
@@ -151,8 +151,8 @@ export const jsonPost = (body, options = {}) => ({
 });
 
 /**
- * Returns the header that overrides the node's refusal of a harmful change.
- * @param {string | boolean} [force] the refusal's digest, or true for any refusal
+ * Returns the header that overrides the node's rejection of a harmful change.
+ * @param {string | boolean} [force] the rejection's digest, or true for any rejection
  * @returns {Record<string, string>}
  */
 export const forceHeader = (force) => (force ? { 'Conclave-Force': String(force) } : {});

@@ -129,7 +129,7 @@ function claimsOf(token) {
  */
 let lastRenewal = { stamp: -1, done: Promise.resolve(), retry: 0 };
 
-/** Renews the ID token if that is due. It waits for the result only if the token has expired. */
+/** Renews the ID token if a renewal is due. It waits for the result only if the token has expired. */
 export async function renewIfDue() {
   const { renewal, stamp } = credential;
   if (!renewal || Date.now() < renewal.due) return;
@@ -157,7 +157,7 @@ async function renew({ provider, refreshToken }, stamp) {
       if (isStillCurrent()) shareCredential({ ...next, since: credential.since });
       await sleep(MARGIN_MS);
     } catch (error) {
-      failed = true; // The node says when the token has expired, and the page then offers a new sign-in.
+      failed = true; // Once the node rejects the expired token, the page offers a new sign-in.
       if (isStillCurrent() && error instanceof Error && error.cause === ENDED) {
         shareCredential({ ...credential, renewal: undefined });
       }

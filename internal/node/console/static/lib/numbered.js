@@ -3,8 +3,8 @@
 import { namesOf } from './outline.js';
 
 // Example: staging has FLAGS_0_NAME=search, and prod has FLAGS_0_NAME=checkout. Copying FLAGS_0_ENABLED from staging
-// (the source) to prod (the target) would switch the wrong flag. An item's identity is the fields that tell it from
-// the other items of its list, here NAME.
+// (the source) to prod (the target) would switch the wrong flag. An item's identity is the fields that distinguish it
+// from the other items of its list, here NAME.
 
 /** Values by the names of their fields. @typedef {Map<string, string>} Values */
 /** Items by their numbers. @typedef {Map<number, Values>} List */
@@ -126,7 +126,7 @@ const hasFieldValues = (item, fields) =>
   fields.length > 0 && fields.every(([field, value]) => item.get(field) === value);
 
 /**
- * Returns the fields that tell an item from the others in its list, such as [['NAME', 'search']]. Of the fields with
+ * Returns the fields that identify an item in its list, such as [['NAME', 'search']]. Of the fields with
  * a unique value, it takes those called name, id or key. Without any, it takes the strings, and failing that the
  * numbers.
  * @param {Values} item

@@ -8,7 +8,7 @@ import { isText } from './value.js';
 
 /**
  * Returns the value of `key` with the inherited field added, for the user to change. It returns the value unchanged
- * if that has the field already, or if a copy isn't safe.
+ * if the file has the field already, or if a copy isn't safe.
  * @param {string} namespace
  * @param {{key: string, value: Value | null}} file whose value is null if the file is new
  * @param {string} sourceKey the file that supplies the field

@@ -27,7 +27,7 @@ function inConsoleWords(detail, code) {
 
 /**
  * A failed request. Status 0 means that the node gave no complete reply. The outcome 'unknown' means that a write may
- * have been applied. A refusal with the code 'harmful_change' has `harms`, and the `digest` that overrides it.
+ * have been applied. An error with the code 'harmful_change' has `harms`, and the `digest` that overrides it.
  */
 export class Problem extends Error {
   /**
@@ -41,7 +41,7 @@ export class Problem extends Error {
     this.title = body.title;
     this.code = body.code;
     this.outcome = body.outcome;
-    // The console's reads are linearizable, so such a revision doesn't exist, and waiting for it could take for ever.
+    // The console's reads are linearizable, so such a revision doesn't exist, and waiting for it could take forever.
     this.retryable = Boolean(body.retryable) && body.code !== 'revision_not_reached';
     this.violations = body.errors ?? [];
     this.harms = body.harms ?? [];

@@ -61,7 +61,7 @@ export function intersect(some, others) {
 }
 
 /**
- * Lists the releases or channels that overlap a path, including those of its parent folders.
+ * Lists the releases or channels that overlap a path, also in its parent folders.
  * Pages look names up in these lists, so a name from the URL never becomes a request path.
  * @param {'releases' | 'channels'} kind
  * @param {ViewScope} viewScope
@@ -75,7 +75,7 @@ export async function listOverlapping(kind, { namespace, path, caller, signal })
   const lists = await Promise.all(readable.map((scope) => read(scope).catch((error) => {
     // If a namespace doesn't enforce access rules, the caller seems able to read all of it. But the node still
     // refuses a list that includes a sensitive prefix. In that case, list only the path's own folder.
-    if ([401, 403].includes(error.status) && folderOf(path).length > scope.length) return read(folderOf(path));
+    if (error.isDenial && folderOf(path).length > scope.length) return read(folderOf(path));
     throw error;
   })));
   // An item with layers is in the list of each layer, so remove duplicates.
@@ -161,7 +161,7 @@ export function releaseWriter(namespace) {
         { ...options, headers: { 'Content-Type': 'application/json', 'Idempotency-Key': idempotencyKey } });
     } catch (error) {
       const { outcome, retryable } = Problem.from(error);
-      // After a definite refusal, the next attempt is a new request, and so gets a new idempotency key.
+      // After a definite rejection, the next attempt is a new request, and so gets a new idempotency key.
       if (outcome !== 'unknown' && !retryable) idempotencyKey = '';
       throw error;
     }

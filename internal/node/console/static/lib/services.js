@@ -6,14 +6,14 @@ import { get } from './http.js';
 
 /**
  * An environment is a channel. `pendingKeys` counts the stored keys that aren't rolled out. `failures` describes
- * the failing readers: it is empty for none, and undefined if unknown. `pendingLayers` says that the list of layers
- * isn't rolled out.
+ * the failing readers: it is empty if no reader fails, and undefined if unknown. `pendingLayers` says that the
+ * list of layers isn't rolled out.
  * @typedef {Channel & {namespace: string, pendingKeys: number, pendingLayers?: boolean,
  *   failures?: string}} Environment
  */
 /**
  * A service is a namespace. If its channels have layers, each of their common folders is a service of its own.
- * `urgency` is that of its most urgent environment.
+ * `urgency` is the urgency of its most urgent environment.
  * @typedef {{namespace: string, folder: string, environments: Environment[], urgency: number}} Service
  */
 
@@ -42,7 +42,7 @@ export function urgencyOf({ rollout, previous, held, failures, pendingKeys, pend
   const hasPending = pendingKeys > 0 || pendingLayers;
   // While keys or layers are pending, they may still hold the bad change.
   if (isRolledBack && (isRecent || hasPending)) return URGENCY.rolledBack;
-  // A channel's first rollout, which has no previous release, is no news.
+  // A channel's first rollout, which has no previous release, needs no attention.
   if (isRecent && previous) return URGENCY.justCompleted;
   return hasPending ? URGENCY.pending : URGENCY.none;
 }

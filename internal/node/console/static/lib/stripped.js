@@ -9,7 +9,7 @@ import { contentsOf } from './value.js';
  * An item of the tray, which has a `kind` and a `value`, or an editor's draft, which has a `type` and a `text`.
  * - `stripped` is set while the edit lacks its stored values. `base` then has only its metadata, `text` is empty, and
  *   `value` is undefined unless it is an upload or a deletion.
- * - `typed` has what the user typed into the base of a stripped edit.
+ * - `typed` has the text that the user typed into the base of a stripped edit.
  * - `wasSensitive` is set if the edit was sensitive before a change of access, until a read shows what it is now.
  * @typedef {{namespace: string, key: string, base: Entry | null, kind?: string, value?: Value | null, type?: string,
  *   text?: string, source?: {key: string, revision?: number}, read?: boolean, isSchema?: boolean, stripped?: boolean,

@@ -49,7 +49,7 @@ export const transaction = (items) => ({
  * @property {string} message
  * @property {(key: string) => Promise<Value | null>} readWritten returns the value that the revision wrote
  * @property {(key: string, target: Value, undo: {before: Value, after: Value}) => Promise<Value | undefined>} undo
- *   returns the target without a change, or undefined if that is impossible
+ *   returns the target without a change, or undefined if the change can't be removed
  */
 
 /**
@@ -72,7 +72,7 @@ export async function proposeRevert(edits, revert, { key, before, after, merged,
       messages: [...pending.messages ?? [], message],
     };
   }
-  // `source` tells the tray where to fetch the value again after a reload: the key just before the reverted revision.
+  // After a reload, the tray fetches the value again from `source`: the key just before the reverted revision.
   // A merged value was never stored, so it has no source.
   return {
     namespace, key, base: before ?? null, value: merged ?? after ?? null, kind: 'revert', reverts: [revision],

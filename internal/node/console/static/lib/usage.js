@@ -42,7 +42,7 @@ export async function withUsages(viewScope, channel) {
   const { layers, prefix } = channel.policy;
   if (layers) return { ...channel, usages: [{ layers }] };
   const usages = await reportedUsages(viewScope, channel);
-  // rootOf cuts a path before its environment: app/prod/ gives app/. If the prefix lies within one environment and no
+  // rootOf cuts a path before its environment: app/prod/ gives app/. If the prefix is within one environment and no
   // reader has reported, assume that readers use the prefix as their only layer.
   const isWithinOneEnvironment = rootOf(prefix) !== folderOf(prefix);
   if (usages.length === 0 && isWithinOneEnvironment) usages.push({ layers: [prefix] });

@@ -42,7 +42,7 @@ function memberRow({ name, role, term, log, value }, indexes, dropped) {
 }
 
 /**
- * Draws one member's entry at one index, or an empty box if its log has none. A write that the member has dropped
+ * Draws one member's entry at one index, or an empty box if it has no such entry. A write that the member has dropped
  * from that index appears struck through.
  * @param {Entry | undefined} entry
  * @param {Entry | undefined} dropped the write that was in its place

@@ -104,7 +104,7 @@ export class Player {
   }
 
   /**
-   * Applies the Details switch, and shows the last moment at or before a place.
+   * Applies the Details switch, and shows the last moment at or before an index.
    * @param {number} place an index in #recorded
    */
   #jumpTo(place) {

@@ -40,7 +40,7 @@ export function createStage() {
  * @returns {Point}
  */
 function onCircle(seat, seats, radius = ORBIT) {
-  // An odd number of members has one at the top, and an even number has two. The odd figure reaches further up than
+  // An odd number of members has one at the top, and an even number has two. An odd polygon reaches further up than
   // down, so `middle` moves it down to centre it.
   const angle = 2 * Math.PI * (seats % 2 ? seat : seat - .5) / seats;
   const middle = HEIGHT / 2 + (seats % 2 ? ORBIT * (1 - Math.cos(Math.PI / seats)) / 2 : 0);

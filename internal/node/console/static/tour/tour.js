@@ -5,7 +5,7 @@ import { Player } from './player.js';
 import { playground } from './playground.js';
 
 /** @import {Contents, Recording} from './data.js' */
-// Chapters tell one story about Raft. Scenes are recordings of the Raft tests, grouped into parts. In a Stop, `mark`
+// Chapters explain Raft in one scenario. Scenes are recordings of the Raft tests, grouped into parts. In a Stop, `mark`
 // is the label in the list, and `place` the line above the title. Only a scene has a `part`.
 
 /**
@@ -67,7 +67,7 @@ class Tour {
       id: `${i + 1}`, mark: `${i + 1}`, place: `Scene ${i + 1} of ${all.length} · ${part}`, title, part,
       load: () => getScene(i + 1),
     }));
-    // The playground is listed as the last chapter, but its ID follows those of the scenes.
+    // The playground is listed as the last chapter, but its ID follows the scenes' IDs.
     this.chapters.push({
       id: `${this.scenes.length + 1}`, mark: '→', place: 'Playground', title: 'Your turn',
       load: async () => (contents.playground ? getPlay([], []) : undefined),

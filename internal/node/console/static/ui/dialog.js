@@ -18,7 +18,7 @@ export function keepOpen(dialog) {
 
 /**
  * Opens a modal form. It closes when the action succeeds, and shows the error otherwise. If the node refuses the
- * action as harmful, a second button repeats it with `force`, the refusal's digest.
+ * action as harmful, a second button repeats it with `force`, the rejection's digest.
  * @param {string} title
  * @param {Child} content
  * @param {{label: string, danger?: boolean, run: (force?: string) => unknown}} [action]

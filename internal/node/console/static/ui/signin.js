@@ -23,7 +23,7 @@ export async function finishSignIn() {
     { label: 'Stay signed in', run: () => startLogin(provider, true) }));
 }
 
-/** Opens the sign-in dialog, with the error of an earlier attempt unless that is empty. @param {string} failure */
+/** Opens the sign-in dialog, with the error of an earlier attempt, if any. @param {string} failure */
 function openSignIn(failure) {
   const input = h('input', { type: 'password', required: true, autocomplete: 'off', class: 'mono' });
   const hint = h('p', { class: 'muted' },

@@ -64,13 +64,13 @@ export async function stageOrAsk(proposals) {
 }
 
 /**
- * Stages a way back, and opens the drawer with only such changes ticked. A revert that would undo a later change stays
+ * Stages a rollback, and opens the drawer with only such changes ticked. A revert that would undo a later change stays
  * unticked.
  * @param {string} namespace @param {Proposal[]} proposals
  */
-export async function reviewWayBack(namespace, proposals) {
+export async function reviewRollback(namespace, proposals) {
   if (!await stageOrAsk(proposals)) return;
-  // The tray drops a change that equals the stored value, so it may have none of them.
+  // The tray drops a change that equals the stored value, so it may have dropped all proposals.
   if (edits.items(namespace).some(({ messages }) => messages)) {
     edits.setOthersAside(namespace);
     openTray(namespace);

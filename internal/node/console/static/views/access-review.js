@@ -61,7 +61,7 @@ async function planEdit(namespace, edit) {
   const after = structuredClone(before);
   edit.apply(after, now);
   if (sameJSON(before, after)) return null;
-  // `true` makes the write a dry run. Below, `locksOut` means that the caller would lose the right to change rules.
+  // `true` makes the write a dry run. Below, `locksOut` means that the caller would lose the permission `access`.
   await writeRules(namespace, after, etag, true);
   return { before, after, etag, locksOut: !await keepsAccess(namespace, after) };
 }

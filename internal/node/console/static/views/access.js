@@ -26,7 +26,6 @@ const TONES = { enforced: 'ok', report: 'warn', open: 'warn', valid: 'ok', revok
 /** Returns a namespace's Access page. @param {Context} context */
 export function accessView({ namespace, path, caller, signal }) {
   if (!managesAccess(caller)) return noAccess('access');
-  watchChanges(signal); // The workspace's watch reports only key changes.
   async function load() {
     // Ask the node whether a caller without credentials may read the path. `anyone` is its answer. `store` has the
     // cluster's rules, or is null if the user may not read them.

@@ -26,7 +26,7 @@ export function rejectedTokenNotice() {
     button('Sign in again', signIn), button('Continue without a token', () => setToken('')));
 }
 
-// Opens the dialog with the caller's identity, rights and the Sign out button.
+// Opens the dialog with the caller's identity, permissions and the Sign out button.
 function showIdentity() {
   const { who, groups, expires, warning } = session.caller ?? {};
   const unsaved = edits.size;

@@ -75,20 +75,11 @@ export function changesBetween(context, from, to) {
     return liveView(signal, () => Promise.all([from, to].map((revision) => valueAt(namespace, path, revision, false))),
       ([before, after]) => changeCard({ key: path, before, after }));
   }
-  return changeList(context, { prefix: path, from, to });
-}
-
-/**
- * Returns a paged list with a diff for each changed key.
- * @param {Context} context
- * @param {Record<string, string>} query the parameters of the diff
- */
-export function changeList({ namespace, signal }, query) {
   return pagedList(signal, {
     style: 'stack',
     async load(cursor) {
       /** @type {{changes: {key: string, before?: Entry, after?: Entry}[], next?: string}} */
-      const page = await get(`diff/${namespace}`, { ...query, cursor, limit: PAGE_SIZE }, signal);
+      const page = await get(`diff/${namespace}`, { prefix: path, from, to, cursor, limit: PAGE_SIZE }, signal);
       return { items: page.changes, next: page.next };
     },
     id: ({ key, after }) => `${after?.revision} ${key}`,

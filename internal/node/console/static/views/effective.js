@@ -1,9 +1,7 @@
 // Shows the document that an environment's readers get, the key that set each field, and the commands that fetch it.
 import { token } from '../lib/credential.js';
 import { h, refill } from '../lib/dom.js';
-import { childController } from '../lib/events.js';
 import { readEffective } from '../lib/fields.js';
-import { watchChanges } from '../lib/follow.js';
 import { get } from '../lib/http.js';
 import { findEnvironments, fitColumns, ownLayer, rootOf, stacksOf } from '../lib/layers.js';
 import { orderWarning, readPairs, UNKNOWN_PAIRS } from '../lib/pairs.js';
@@ -15,7 +13,7 @@ import { isSensitive, touchesSensitive } from '../lib/sensitive.js';
 import { layersInUse, usedChannels } from '../lib/usage.js';
 import { copyText } from '../ui/copy.js';
 import { icon } from '../ui/icons.js';
-import { liveView } from '../ui/live.js';
+import { liveView, loadOnce } from '../ui/live.js';
 import { revealOnClick } from '../ui/mask.js';
 import { bidiText, button, field, warningNotices } from '../ui/parts.js';
 import { documentCard, servedDocumentDiffs } from './effective-document.js';
@@ -43,12 +41,7 @@ const OPAQUE_FILE = /\.(jks|jceks|p12|pfx|keystore|truststore|keytab|der|pem|crt
  * @param {Context} context
  */
 export function effectiveView(context) {
-  const opening = childController(context.signal);
-  return liveView(opening.signal, () => readEnvironment(context), (environment) => {
-    // Load only once, so that later changes don't replace the page's controls.
-    opening.abort();
-    return page(context, environment);
-  });
+  return loadOnce(context.signal, () => readEnvironment(context), (environment) => page(context, environment));
 }
 
 /**
@@ -69,7 +62,7 @@ async function readEnvironment(context) {
   const found = query.has('env') ? { root: rootOf(path), stacks: stacksOf(query) } : await findEnvironments(context);
   const { root } = found;
   let stacks = fitColumns(found.stacks);
-  // The path's own environment always gets a place.
+  // The path's own environment is always among the stacks.
   const ownStack = found.stacks.find((stack) => path.startsWith(ownLayer(stack)));
   if (ownStack && !stacks.includes(ownStack)) stacks = [...stacks.slice(0, -1), ownStack];
   if (stacks.length === 0) {
@@ -119,7 +112,6 @@ function page(context, environment) {
   const drawDocuments = () => h('div', { class: 'stack' }, servedDocumentDiffs(request, signal, servingChannels),
     documentCard(request, signal, { root, stacks, emptyLayers, file }));
 
-  watchChanges(signal); // The workspace's watch reports only key changes.
   return [
     controls(context, environment, chosen),
     ...warningNotices(pairWarning ? [pairWarning] : []),

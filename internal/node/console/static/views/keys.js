@@ -81,8 +81,8 @@ function keyLoader(listing, path) {
 }
 
 /**
- * Returns an element that leads a caller without a token into the folders that need none. It stays empty unless the
- * node refuses to list the path, as it does if a sensitive prefix lies inside.
+ * Returns an element that leads an anonymous caller into the folders that need no token. It stays empty unless the
+ * node refuses to list the path, as it does if the path contains a sensitive prefix.
  * @param {string} namespace @param {string} path @param {AbortSignal} signal
  */
 function openFolders(namespace, path, signal) {

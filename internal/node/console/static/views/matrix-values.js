@@ -40,7 +40,7 @@ export function keyCell(namespace, key, sources, isFile, merged) {
   // null is a pending deletion, and undefined means that no value is pending.
   const pending = edits.item(namespace, key)?.value;
   if (!supplierKey && !pending) return undefined;
-  // A key of another row, or one that exists only in the tray, gets a placeholder with revision 0.
+  // A key of another row, or a key that exists only in the tray, gets a placeholder with revision 0.
   const from = own ?? { type: 'text/plain', key: supplierKey ?? key, revision: 0 };
   const cell = { from, pending: pending !== undefined, isForeign: Boolean(supplierKey) && !own };
 

@@ -66,7 +66,7 @@ function row({ namespace, keys, bytes = 0, quotaBytes }) {
 }
 
 /**
- * Returns an element that says how to write the first key, until the store has one. The feed can't tell that, because
+ * Returns an element that says how to write the first key, until the store has one. The feed can't show that, because
  * a closed store starts with a change of its access rules.
  * @param {Caller} caller
  * @param {AbortSignal} signal

@@ -12,7 +12,7 @@ import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
 import { liveView } from '../ui/live.js';
 import { button, field, notice, problemNotice, warningNotices } from '../ui/parts.js';
-import { reviewWayBack } from '../ui/tray.js';
+import { reviewRollback } from '../ui/tray.js';
 import { affectedChannels, announceWrite } from './running.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Child} from '../lib/dom.js' */
@@ -168,7 +168,7 @@ async function stageRestore({ namespace, signal, origin }, release, part) {
   } while (cursor && changes.length <= MAX_ITEMS);
   if (changes.length === 0) return false;
   // The diff leads from the release (`before`) to the live keys (`after`), so the restore reverses it.
-  await reviewWayBack(namespace, changes.map(({ key, before, after }) => ({
+  await reviewRollback(namespace, changes.map(({ key, before, after }) => ({
     namespace, key, base: after ?? null, value: before ?? null, kind: 'restore', note: `from release ${release}`,
     messages: [`restore release ${release}`], origin,
   })));

@@ -2,7 +2,6 @@
 import { h } from '../lib/dom.js';
 import { listChannels, mayRollOut, runningRollout } from '../lib/channels.js';
 import { childController } from '../lib/events.js';
-import { watchChanges } from '../lib/follow.js';
 import { size } from '../lib/format.js';
 import { containsPath, intersect, listReleases, prefixesOf, readChanges, releaseWriter } from '../lib/releases.js';
 import { may, scopes } from '../lib/rights.js';
@@ -34,7 +33,6 @@ import { startDialog } from './rollout-dialogs.js';
 export function releaseView(context) {
   const { path, query, caller, signal } = context;
   if (scopes(caller, 'read', path).length === 0) return noAccess('read');
-  watchChanges(signal); // The workspace's watch reports only key changes.
   let lifetime = childController(signal);
   return liveView(signal, () => Promise.all([listReleases(context), listChannels(context)]), ([releases, channels]) => {
     // Stop the requests of the list that this redraw replaces.

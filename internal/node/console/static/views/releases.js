@@ -1,7 +1,6 @@
 // Lists the releases that hold a key or a part of a folder, and makes new ones.
 import { listChannels, runningRollout } from '../lib/channels.js';
 import { fill, h } from '../lib/dom.js';
-import { watchChanges } from '../lib/follow.js';
 import { count } from '../lib/format.js';
 import { RELEASE_PATTERN, listReleases, releaseWriter, writablePrefix } from '../lib/releases.js';
 import { scopes } from '../lib/rights.js';
@@ -25,7 +24,6 @@ export function releasesView(context) {
   fill(actions, writable === undefined
     ? permissionBadge('write')
     : button([icon('plus'), 'New release'], () => newReleaseDialog(namespace, writable), 'primary'));
-  watchChanges(signal); // The workspace's watch reports only key changes.
   return liveView(signal, () => Promise.all([listReleases(context), listChannels(context)]), ([releases, channels]) =>
     h('div', { class: 'card table paged' }, releases.length === 0
       ? emptyState('layers', 'No releases here',
@@ -52,7 +50,7 @@ function channelBadge(release, channel) {
 /** @param {Context} context @param {Release} release @param {Channel[]} channels */
 function row({ namespace, path }, { name, prefix, layers, keys, revision, time, by }, channels) {
   const folders = layers?.join(' + ') ?? prefix;
-  // The link keeps the current path if that lies within the release. Otherwise it opens the release's own folder.
+  // The link keeps the current path if the release contains it. Otherwise it opens the release's own folder.
   return h('li', {},
     h('a', {
       class: 'release-row',

@@ -58,7 +58,7 @@ async function planKey(context, to) {
   // Like a rollback, it is never refused as harmful.
   const write = async (/** @type {{dryRun: boolean}} */ { dryRun }) =>
     after && writeKey(namespace, key, after, before?.revision ?? 0, { dryRun, force: true });
-  // A dry run, so that a refusal or a warning appears before the user confirms.
+  // A dry run, so that an error or a warning appears before the user confirms.
   const tried = await write({ dryRun: true });
   return {
     changes: sameValue(before, after) ? [] : [{ key, before, after }], takesReason: false,

@@ -14,7 +14,7 @@ import { openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
 import { ownerNotices } from '../ui/owner.js';
 import { bidiText, field, notice, problemNotice, warningNotices } from '../ui/parts.js';
-import { reviewWayBack } from '../ui/tray.js';
+import { reviewRollback } from '../ui/tray.js';
 import { announceWrite } from './running.js';
 /** @import {Revert, RevertedKey} from '../lib/transaction.js' */
 
@@ -85,7 +85,7 @@ async function stageRevert(namespace, revision, changes, message) {
     await startingPoint(namespace, change.key); // This fetches what a reload has dropped.
     proposals.push(await proposeRevert(edits, request, change) ?? []);
   }
-  await reviewWayBack(namespace, proposals.flat());
+  await reviewRollback(namespace, proposals.flat());
 }
 
 /**

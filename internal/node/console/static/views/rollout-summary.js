@@ -16,7 +16,7 @@ import { badge, bidiText, byline, relativeTime } from '../ui/parts.js';
 
 /**
  * `drift` has the first keys whose stored values differ from the stable release. `failures` describes the failing
- * readers: it is empty for none, and undefined if unknown.
+ * readers: it is empty if no reader fails, and undefined if unknown.
  * @typedef {Channel & {drift?: Drift[], moreDrift?: string, failures?: string}} Summary
  * @typedef {{key: string, running?: string, stored?: string}} Drift
  */

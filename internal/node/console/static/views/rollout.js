@@ -5,7 +5,6 @@ import {
 } from '../lib/channels.js';
 import { fill, h, refill } from '../lib/dom.js';
 import { childController } from '../lib/events.js';
-import { watchChanges } from '../lib/follow.js';
 import { Problem } from '../lib/problem.js';
 import { listReleases } from '../lib/releases.js';
 import { may } from '../lib/rights.js';
@@ -68,7 +67,6 @@ export function channelView(context) {
     if (channel) page?.show(channel);
   }
 
-  watchChanges(context.signal); // The workspace's watch reports only key changes.
   poll(context.signal, POLL_MS, () => runWithStatus(status, refresh));
   return h('div', { class: 'stack' }, status, body.element);
 }
@@ -182,7 +180,7 @@ class ChannelPage {
     const guarded = policy.approvers.length > 0;
     const mayEdit = may(caller, 'write', policy.prefix) && (!guarded || may(caller, 'access', ''));
     const editPolicy = () => channelDialog(this.context, policy.prefix, this.channel);
-    // Without the channel, nobody could withdraw a running rollout from its readers.
+    // Without the channel, a running rollout couldn't be withdrawn from its readers.
     const mayDelete = mayEdit && !runningRollout(this.channel);
     const deleteChannel = () => deleteChannelDialog(this.context, this.channel);
     return [

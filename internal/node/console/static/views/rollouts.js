@@ -1,7 +1,6 @@
 // Lists the channels that overlap a folder. With the URL parameter `channel`, it shows that channel's page.
 import { fill, h } from '../lib/dom.js';
 import { pollWhileVisible } from '../lib/events.js';
-import { watchChanges } from '../lib/follow.js';
 import { writablePrefix } from '../lib/releases.js';
 import { scopes } from '../lib/rights.js';
 import { folderOf, isPrefix, link } from '../lib/route.js';
@@ -24,7 +23,6 @@ export function rolloutsView(context) {
     writable === undefined
       ? permissionBadge('write')
       : button([icon('plus'), 'New channel'], () => channelDialog(context, writable), 'primary'));
-  watchChanges(signal); // The workspace's watch reports only key changes.
 
   // Loads each channel with its failing readers and its drift: the stored keys that differ from its stable release.
   async function load() {

@@ -119,7 +119,7 @@ export function announceWrite(namespace, changes, successMessage, reason, origin
 /**
  * Names the channels that lack a write. With `reason`, it also opens a dialog for the first of them, if that channel
  * has a stable release. The first case that applies chooses the dialog:
- * - The caller may not roll out: advice to ask somebody who may.
+ * - The caller may not roll out: advice to ask a user who may.
  * - The stable release has the written values, as after reverting the candidate's change: Withdraw.
  * - The previous release has them, as after reverting the change of a completed rollout: Undo.
  * - A ConfigSet manages a written key: advice to make the change in git.
@@ -143,7 +143,7 @@ async function offerRolloutAction(namespace, changes, successMessage, reason, or
   if (reason === undefined || !offered) return;
 
   const { channel, stableHasWrite } = offered;
-  // An undo isn't offered for a held channel, which is one that has been told to serve no release at all.
+  // An undo isn't offered for a held channel, which serves no release at all.
   const canUndo = channel.rollout?.state === 'completed' && !channel.held;
   const undoDeliversWrite = !stableHasWrite && canUndo && await hasWrite(viewScope, channel, channel.previous, changes);
   if (!channel.stable) return;

@@ -14,7 +14,7 @@ import { codeBlock } from '../ui/code.js';
 import { openDialog } from '../ui/dialog.js';
 import { CodeEditor } from '../ui/editor.js';
 import { icon } from '../ui/icons.js';
-import { liveView } from '../ui/live.js';
+import { liveView, loadOnce } from '../ui/live.js';
 import { bidiText, button, emptyState, field, linkButton, noAccess, notice, relativeTime, toast } from '../ui/parts.js';
 import { schemaSummary } from '../ui/schema.js';
 /** @import {Listed, Schema} from '../lib/schemas.js' */
@@ -39,11 +39,7 @@ export function schemasView(context) {
   if (!mayChange && (query.has('new') || query.has('edit'))) return noAccess('schemas');
   if (query.has('new')) return new SchemaEditor(context, null).element;
   if (query.has('edit')) {
-    const opening = childController(signal);
-    return liveView(opening.signal, () => readSchema(namespace, path), (schema) => {
-      opening.abort(); // Later changes must not replace the editor.
-      return new SchemaEditor(context, schema).element;
-    });
+    return loadOnce(signal, () => readSchema(namespace, path), (schema) => new SchemaEditor(context, schema).element);
   }
   const attach = () =>
     linkButton([icon('plus'), 'Attach a schema'], link('schemas', namespace, path, { new: '1' }), 'primary');
@@ -67,17 +63,11 @@ export function schemasView(context) {
  */
 function schemaCard({ namespace, caller, signal }, schema, open) {
   const body = h('div', { class: 'schema-body' });
-  const draw = () => {
-    const lifetime = childController(signal);
-    fill(body, liveView(lifetime.signal, () => readSchema(namespace, schema.prefix), (stored) => {
-      lifetime.abort(); // The list draws a changed schema again.
-      return stored && [
-        schemaSummary(stored.text),
-        h('details', {},
-          h('summary', { class: 'small muted' }, 'JSON Schema'), codeBlock(stored.text, 'application/json'))
-      ];
-    }));
-  };
+  // The list draws a changed schema again.
+  const draw = () => fill(body, loadOnce(signal, () => readSchema(namespace, schema.prefix), (stored) => stored && [
+    schemaSummary(stored.text),
+    h('details', {}, h('summary', { class: 'small muted' }, 'JSON Schema'), codeBlock(stored.text, 'application/json')),
+  ]));
   if (open) draw();
   else fill(body, button('Show the fields', draw, 'quiet'));
   return h('section', { 'class': 'card schema', 'aria-label': `Schema of ${schema.prefix || 'all keys'}` },
@@ -126,7 +116,7 @@ class SchemaEditor {
     this.code = new CodeEditor('Schema', [button('Cancel', () => this.cancel()), this.saveButton], () => this.changed());
     this.code.type = 'application/json';
     this.address = link('schemas', namespace, path, query.has('new') ? { new: '1' } : { edit: '1' });
-    /** What the editor shows without a draft. Revision 0 marks a new schema. @type {Schema} */
+    /** The schema that the editor shows without a draft. Revision 0 marks a new schema. @type {Schema} */
     this.unchanged = base ?? { prefix: path, revision: 0, text: NEW_SCHEMA_TEXT };
     const saved = edits.drafts.get(this.address);
     const draft = saved ? { prefix: saved.key, revision: saved.base?.revision ?? 0, text: saved.text } : this.unchanged;

@@ -28,7 +28,7 @@ const TITLES = {
  * @param {() => void} closeDrawer closes the drawer
  */
 export function itemCard(item, closeDrawer) {
-  // The drawer has tried to restore the item, so the node has refused one that is still stripped.
+  // The drawer has tried to restore the item, so it is stripped only if the node has denied the read.
   const { namespace, key, base, value, kind, note, stripped } = item;
   // A reload drops a value that may be sensitive. A deletion has null instead.
   const valueWasDropped = value === undefined && !stripped;

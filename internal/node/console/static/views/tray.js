@@ -47,7 +47,7 @@ class Drawer {
   checkResult;
   /** The items that are being published, if any. @type {Item[] | undefined} */
   publishing;
-  /** What each environment gets from the ticked items, once they are checked. @type {HTMLElement | undefined} */
+  /** Each environment's merged changes, once the ticked items are checked. @type {HTMLElement | undefined} */
   previews;
   // Whether the footer shows an error instead of the check result.
   showsFailure = false;
@@ -146,7 +146,7 @@ class Drawer {
     for (const item of items.filter(({ stripped }) => stripped)) {
       const problem = await restoreContents(item).catch(Problem.from);
       if (signal.aborted) return undefined;
-      // A refusal concerns just one item.
+      // A denial concerns just one item.
       if (problem && !problem.isDenial) return this.fail(problem);
     }
     const message = edits.message(this.namespace);
@@ -236,7 +236,7 @@ class Drawer {
     this.confirm.ariaDisabled = String(ticked.length === 0 || checkResult?.accepted === false || Boolean(hasErrors));
     refill(this.status,
       ticked.length === 0 ? h('p', { class: 'muted' }, 'No key is ticked.') : checkSummary(checkResult),
-      // The override has a place of its own, so that a second click on Publish can't hit it.
+      // The override is a separate button, so that a second click on Publish can't hit it.
       hasErrors && checkResult?.accepted
         && h('p', {}, button('Publish anyway', () => this.submit({ despiteErrors: true }), 'danger')),
       !token && edits.items(this.namespace).some(({ stripped }) => stripped) && button('Sign in', signIn),

@@ -40,7 +40,7 @@ export function keyTree(namespace, readable, signal) {
   }
 
   /**
-   * Returns the item of a key or folder. A folder opens when the selected path lies within it.
+   * Returns the item of a key or folder. A folder opens when the selected path is within it.
    * @param {string} path
    * @param {string} name
    * @param {AbortSignal} lifetime

@@ -32,7 +32,7 @@ export function uploadButton(namespace, path) {
         proposals.push(await proposalForFile(namespace, isPrefix(path) ? path + file.name : path, file));
       }
       if (!await stageOrAsk(proposals)) return;
-      // The tray drops a change that equals the stored value, so it may have none of the files.
+      // The tray drops a change that equals the stored value, so it may have dropped all files.
       if (proposals.some(({ key }) => edits.item(namespace, key))) openTray(namespace);
       else toast('The store already has the same content');
     } catch (error) {

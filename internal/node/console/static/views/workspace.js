@@ -59,6 +59,7 @@ export function workspace(parent, namespace, caller, signal) {
     const current = nav.querySelector('[aria-current]');
     // Centre the current tab if the tabs don't all fit.
     if (current instanceof HTMLElement) nav.scrollLeft = current.offsetLeft - nav.clientWidth / 2;
+    if (!PAGES[route.view].keysSuffice) watchChanges(lifetime.signal);
     showPage(content, PAGES[route.view], { ...route, caller, signal: lifetime.signal, actions });
   };
 }

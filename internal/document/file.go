@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
@@ -40,7 +41,9 @@ type FileOptions struct {
 
 var (
 	validSeparator = regexp.MustCompile(`^[A-Za-z0-9_]{0,8}$`)
-	validProfile   = regexp.MustCompile(`^([\pL\pN_.+@-]+(, *[\pL\pN_.+@-]+)*)?$`)
+	validProfile   = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^([\pL\pN_.+@-]+(, *[\pL\pN_.+@-]+)*)?$`)
+	})
 )
 
 const maxProfileBytes = 256
@@ -53,7 +56,7 @@ func (o FileOptions) Check() error {
 			docmodel.Clip(string(o.Format)))
 	case !validSeparator.MatchString(o.Separator):
 		return invalid("separator", "%q can't be part of a variable's name; use up to 8 letters, digits or _, such as __", docmodel.Clip(o.Separator))
-	case len(o.Profile) > maxProfileBytes || !validProfile.MatchString(o.Profile):
+	case len(o.Profile) > maxProfileBytes || !validProfile().MatchString(o.Profile):
 		return invalid("profile", "%q is not a list of names; use up to %d bytes, such as prod,eu",
 			docmodel.Clip(o.Profile), maxProfileBytes)
 	}

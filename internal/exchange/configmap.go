@@ -11,6 +11,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"sync"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
@@ -26,7 +27,9 @@ const (
 )
 
 // configMapKey matches the keys that Kubernetes allows.
-var configMapKey = regexp.MustCompile(`^[-._a-zA-Z0-9]{1,253}$`)
+var configMapKey = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[-._a-zA-Z0-9]{1,253}$`)
+})
 
 // manifest holds the relevant fields of a ConfigMap or a list.
 type manifest struct {
@@ -87,7 +90,7 @@ type configMapWriter struct {
 }
 
 func (c *configMapWriter) Add(i Item) error {
-	if !configMapKey.MatchString(i.Key) || i.Key == "." || i.Key == ".." {
+	if !configMapKey().MatchString(i.Key) || i.Key == "." || i.Key == ".." {
 		return fmt.Errorf("%q is not a valid ConfigMap key (letters, digits, -, _ and . only); select other keys with --prefix", i.Key)
 	}
 	c.bytes += len(i.Key) + len(i.Value)

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // This file reads a ConfigSet's spec.imports for conclave check.
@@ -13,7 +14,9 @@ import (
 const importsMax = 8
 
 // importedName matches the name of an imported file.
-var importedName = regexp.MustCompile(`^[-_a-zA-Z0-9][-._a-zA-Z0-9]{0,252}$`)
+var importedName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[-_a-zA-Z0-9][-._a-zA-Z0-9]{0,252}$`)
+})
 
 // DeclaredImport is an entry of spec.imports. The ConfigSet copies files from a channel, the source, into its own keys.
 type DeclaredImport struct {
@@ -72,7 +75,7 @@ func (i DeclaredImport) check(setPrefix string) error {
 		return fmt.Errorf("prefix %q must end in /, such as base/", shorten(i.Prefix))
 	}
 	for _, name := range i.Keys {
-		if !importedName.MatchString(name) {
+		if !importedName().MatchString(name) {
 			return fmt.Errorf("%q in keys is no file name; write it without its layer, such as kafka.yaml", shorten(name))
 		}
 		if err := checkKey(setPrefix + i.Prefix + name); err != nil {

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/internal/document/flatfile"
@@ -21,7 +22,9 @@ var (
 	// manifestField matches the field apiVersion in YAML or JSON.
 	manifestField = regexp.MustCompile(`(?m)(^|[{,]) *["']?apiVersion["']? *:`)
 	// assignment matches name=, which may be dotenv or properties.
-	assignment = regexp.MustCompile(`^[\pL\pN_.-]+[ \t]*=`)
+	assignment = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[\pL\pN_.-]+[ \t]*=`)
+	})
 	// envAssignment matches "export name=" and UPPER_CASE=, which count as dotenv.
 	envAssignment = regexp.MustCompile(`^(export[ \t]+\w+|[A-Z_][A-Z0-9_]*)[ \t]*=`)
 )
@@ -59,7 +62,7 @@ func detect(text []byte, name string) (Format, error) {
 		format = detectJSON(start)
 	// A line such as db.pool=8 fits both dotenv and properties, which treat quotes and backslashes differently.
 	// A guess is safe only if both give the same result.
-	case assignment.Match(start):
+	case assignment().Match(start):
 		if !sameAsDotenvAndProperties(text) {
 			return "", fmt.Errorf("%s has NAME=value lines whose meaning depends on the format; add --format dotenv, env-file or properties", name)
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 )
 
 // AssertionHeader carries an Assertion. Nodes accept it only with the operator's token.
@@ -28,12 +29,14 @@ type Assertion struct {
 }
 
 // validAssertion matches KIND:NAMESPACE, then optionally /NAME and "; local". Group 3 is inside labelPattern.
-var validAssertion = regexp.MustCompile(`^(configsets|configexports|configchannels):(` +
-	labelPattern + `)(?:/([a-z0-9][-a-z0-9.]{0,252}))?(; local)?$`)
+var validAssertion = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(configsets|configexports|configchannels):(` +
+		labelPattern + `)(?:/([a-z0-9][-a-z0-9.]{0,252}))?(; local)?$`)
+})
 
 // ParseAssertion is the inverse of Assertion.String.
 func ParseAssertion(text string) (Assertion, error) {
-	match := validAssertion.FindStringSubmatch(text)
+	match := validAssertion().FindStringSubmatch(text)
 	if match == nil {
 		return Assertion{}, fmt.Errorf("%s is %.80q; use configsets:NAMESPACE/NAME, configexports:NAMESPACE/NAME or configchannels:NAMESPACE/NAME",
 			AssertionHeader, text)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -45,11 +46,15 @@ const (
 )
 
 var (
-	validName = regexp.MustCompile(`^` + namePattern + `$`)
+	validName = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^` + namePattern + `$`)
+	})
 	// validSubject matches all subjects but people and teams, such as token:ci or serviceaccount:pay/api.
-	validSubject = regexp.MustCompile(`^(anonymous|(token|user|group):` + namePattern +
-		`|(serviceaccounts|configsets|configexports|configchannels):` + labelPattern +
-		`|serviceaccount:` + labelPattern + `/[a-z0-9][-a-z0-9.]{0,252})$`)
+	validSubject = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(anonymous|(token|user|group):` + namePattern +
+			`|(serviceaccounts|configsets|configexports|configchannels):` + labelPattern +
+			`|serviceaccount:` + labelPattern + `/[a-z0-9][-a-z0-9.]{0,252})$`)
+	})
 )
 
 // CheckSubject returns an error unless who is a valid subject for Rule.Who.
@@ -63,7 +68,7 @@ func CheckSubject(who string) error {
 	if name, ok := strings.CutPrefix(who, TeamPrefix); ok {
 		return checkTeam(name)
 	}
-	if !validSubject.MatchString(who) {
+	if !validSubject().MatchString(who) {
 		return fmt.Errorf("%.80q is not a subject; use serviceaccount:NAMESPACE/NAME, serviceaccounts:NAMESPACE, "+
 			"token:NAME, user:NAME, person:NAME, team:NAME, group:NAME, configsets:NAMESPACE, configexports:NAMESPACE, configchannels:NAMESPACE or anonymous", who)
 	}

@@ -150,7 +150,7 @@ func hasWildcard(key string) bool {
 }
 
 func checkName(name string) error {
-	if !validName.MatchString(name) {
+	if !validName().MatchString(name) {
 		return fmt.Errorf("the name %.80q must be 1 to 253 letters, digits and -._@+, and start with a letter or digit", name)
 	}
 	return nil

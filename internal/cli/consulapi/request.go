@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -25,7 +26,9 @@ const (
 const useRoot = "To serve one namespace as Consul's root, start the adapter with --root NAMESPACE."
 
 // namespaceName matches a DNS label in lower case.
-var namespaceName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+var namespaceName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+})
 
 // request is a parsed request. If root and path together are pay.v42/db/url, segment is
 // pay.v42, namespace is pay, release is v42 and key is db/url.
@@ -134,7 +137,7 @@ func (q *request) setPath(path string) error {
 	// path needn't be a valid namespace.
 	isBareName := q.root == "" && path == q.segment
 	isProbe := isBareName && q.namespace != "" && !q.isList
-	validNamespace := isProbe || namespaceName.MatchString(q.namespace)
+	validNamespace := isProbe || namespaceName().MatchString(q.namespace)
 	emptyRelease := dotted && q.release == "" // as in pay./db/url
 	if !validNamespace || emptyRelease {
 		return invalid("path %.100q doesn't start with a namespace, which is a DNS label in lower case; "+

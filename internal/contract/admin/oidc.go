@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // OIDC describes the OpenID Connect provider at which people sign in.
@@ -48,7 +49,9 @@ const (
 
 var (
 	// validWord matches printable ASCII without spaces, double quotes or backslashes, as in an OAuth scope.
-	validWord = regexp.MustCompile(`^[!#-\[\]-~]{1,253}$`)
+	validWord = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[!#-\[\]-~]{1,253}$`)
+	})
 	// validHost matches a host name, an IPv4 address or a bracketed IPv6 address, with an optional port.
 	validHost = regexp.MustCompile(`^([A-Za-z0-9][-A-Za-z0-9._]*|\[[0-9A-Fa-f:]+\])(:[0-9]+)?$`)
 )
@@ -64,7 +67,7 @@ func (o *OIDC) Check() error {
 	if err := CheckProviderURL(o.Issuer); err != nil {
 		return fmt.Errorf("issuer: %w", err)
 	}
-	invalid := func(word string) bool { return !validWord.MatchString(word) }
+	invalid := func(word string) bool { return !validWord().MatchString(word) }
 	switch {
 	case strings.Contains(o.Issuer, "?") || strings.Contains(o.Issuer, "/.well-known/"):
 		return errors.New("issuer: remove the query or /.well-known/ part; use the field issuer of the provider's discovery document")

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 )
 
@@ -57,11 +58,13 @@ func (s Stamp) String() string {
 	return fmt.Sprintf("%s%s.%d", text, s.TemplateHash, s.Revision)
 }
 
-var stampPattern = regexp.MustCompile(`^(\d{1,18})-([0-9a-f]{16})-(.{8})(?:([0-9a-f]+)\.(\d{1,18}))?$`)
+var stampPattern = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(\d{1,18})-([0-9a-f]{16})-(.{8})(?:([0-9a-f]+)\.(\d{1,18}))?$`)
+})
 
 // ParseStamp reverses Stamp.String. ok is false for any other text.
 func ParseStamp(text string) (_ Stamp, ok bool) {
-	match := stampPattern.FindStringSubmatch(text)
+	match := stampPattern().FindStringSubmatch(text)
 	if match == nil {
 		return Stamp{}, false
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"unicode/utf8"
 )
 
@@ -45,11 +46,13 @@ func Imports(reason string) (sources []Source, isCut bool) {
 }
 
 // commitPattern matches spec.message as the recipe in docs/use/git.md writes it.
-var commitPattern = regexp.MustCompile(`^commit ([0-9a-f]{7,64}) by `)
+var commitPattern = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^commit ([0-9a-f]{7,64}) by `)
+})
 
 // Commit returns the hash of the git commit that a reason names, or "".
 func Commit(reason string) string {
-	match := commitPattern.FindStringSubmatch(reason)
+	match := commitPattern().FindStringSubmatch(reason)
 	if match == nil {
 		return ""
 	}

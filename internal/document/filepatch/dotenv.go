@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"unicode"
 
 	"github.com/conclave-dev/conclave/internal/document/flatfile"
@@ -19,9 +20,13 @@ var (
 	// single quotes or backticks (\x60). For an unquoted value, the second group is empty.
 	variableLine = regexp.MustCompile(`(?s)^[^=\n]*=([ \t]*)` +
 		`("(?:[^"\\]|\\.)*"|'(?:'\\''|[^'])*'|\x60[^\x60]*\x60|)`)
-	variableName = regexp.MustCompile(`^[\pL_][\pL\pN_.-]*$`)
+	variableName = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[\pL_][\pL\pN_.-]*$`)
+	})
 	// plainVariable matches a value that needs no quotes.
-	plainVariable = regexp.MustCompile(`^[\pL\pN_./:@%+,=-]+$`)
+	plainVariable = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[\pL\pN_./:@%+,=-]+$`)
+	})
 	// nextAssignment matches what a shell reads as another variable, as in export A=1 B=2.
 	nextAssignment = regexp.MustCompile(`[ \t][A-Za-z_]\w*=`)
 )
@@ -79,7 +84,7 @@ func quoteOf(raw string) byte {
 
 // formatVariableLine writes a new variable, in the style of the statement above it.
 func (f *flatFile) formatVariableLine(a flatfile.Assignment, previous *statement) (string, error) {
-	if !variableName.MatchString(a.Name) {
+	if !variableName().MatchString(a.Name) {
 		return "", errors.New("is no name of a variable; use letters, digits and _")
 	}
 	value, err := f.formatVariable(a.Value, flatfile.Assignment{Name: a.Name}, f.quoting.commonQuote)
@@ -125,7 +130,7 @@ func (f *flatFile) formatVariable(value string, old flatfile.Assignment, quote b
 	wasExpanded := quote != '\'' && strings.Contains(old.Value, "$")
 	mayBeReference := strings.Contains(value, "${") || (wasExpanded && strings.Contains(value, "$"))
 	// python-dotenv takes the comment after an empty value for the value.
-	suitsAllUnquoted := plainVariable.MatchString(value) || (value == "" && !strings.Contains(old.Raw, "#"))
+	suitsAllUnquoted := plainVariable().MatchString(value) || (value == "" && !strings.Contains(old.Raw, "#"))
 	// Dotenv libraries read such a value without quotes, although a shell may not.
 	suitsLibrariesUnquoted := value != "" && strings.TrimSpace(value) == value && quoteOf(value) == 0 &&
 		!strings.ContainsAny(value, "$#`\\") && !nextAssignment.MatchString(value)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/conclave-dev/conclave/internal/document/yamlscalar"
 )
@@ -13,7 +14,9 @@ import (
 
 // yamlPlainString matches words, paths and quantities such as 30s, whose syntax needs no quotes in blocks or between
 // braces.
-var yamlPlainString = regexp.MustCompile(`^(?:[\pL/](?: ?[\pL\pN_./@+=-])*|[1-9][0-9]*[A-Za-z]+)$`)
+var yamlPlainString = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:[\pL/](?: ?[\pL\pN_./@+=-])*|[1-9][0-9]*[A-Za-z]+)$`)
+})
 
 // respellNumbers gives the numbers of a patch the spelling that YAML needs.
 func respellNumbers(n *node) {
@@ -217,7 +220,7 @@ func formatYAMLName(at *entry) string {
 func formatYAMLString(text, quote string) string {
 	needsEscapes := strings.ContainsFunc(text, func(r rune) bool { return !strconv.IsPrint(r) })
 	switch {
-	case quote == "" && yamlPlainString.MatchString(text) && !yamlscalar.NeedsQuotes(text):
+	case quote == "" && yamlPlainString().MatchString(text) && !yamlscalar.NeedsQuotes(text):
 		return text
 	case quote == "'" && !needsEscapes:
 		return "'" + strings.ReplaceAll(text, "'", "''") + "'"

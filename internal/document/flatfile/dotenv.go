@@ -4,10 +4,13 @@ import (
 	"errors"
 	"regexp"
 	"strings"
+	"sync"
 )
 
 var (
-	variableName = regexp.MustCompile(`^[\pL\pM\pN_./:-]+$`)
+	variableName = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[\pL\pM\pN_./:-]+$`)
+	})
 	// variableUse matches an unescaped $NAME, ${ or $(.
 	variableUse   = regexp.MustCompile(`(^|[^\\])\$[A-Za-z_{(]`)
 	inlineComment = regexp.MustCompile(`[ \t]#`)
@@ -69,7 +72,7 @@ func (r Reader) readVariables(
 		if exported {
 			words = words[1:]
 		}
-		if len(words) != 1 || !variableName.MatchString(words[0]) {
+		if len(words) != 1 || !variableName().MatchString(words[0]) {
 			return &Error{number, errors.New(`invalid name before "="; use letters, digits and _ . - / : only`)}
 		}
 

@@ -7,11 +7,13 @@ import "time"
 // default.
 type benchmark struct {
 	id, title string
-	// run runs one round of the workload on a cluster of Conclave, etcd or Consul.
-	run workloadFunc
-	// baseline, if set, is a second workload, which gets a Conclave cluster of its own. For example, B1 compares
+	// work runs on a cluster of Conclave, etcd or Consul.
+	work
+	// operations is the size of a turn. turns is their number in a round, or 0 for defaultTurns.
+	operations, turns int
+	// baseline, if it has a name, is other work, which gets a Conclave cluster of its own. For example, B1 compares
 	// an import with single puts. baselineName is its label in tables.
-	baseline     workloadFunc
+	baseline     work
 	baselineName string
 	noBaseline   bool
 	// against, if set, names the program to compare with instead of etcd. Without it, the benchmark is skipped.
@@ -19,13 +21,9 @@ type benchmark struct {
 	cluster clusterConfig
 	// workersPerConn, if above 0, adds an etcd baseline in which this many clients share each connection.
 	workersPerConn int
-	// long makes the benchmark run for all of --seconds, because memory and snapshots need time to build up.
-	// Other benchmarks run for three fifths of it.
-	long bool
-	// fixedWork marks a benchmark that does a fixed amount of work, such as one import. The profile subcommand
-	// refuses it, because a profile needs a steady load.
-	fixedWork bool
-	targets   []target
+	// long makes a benchmark without turns run for all of --seconds. The others run for three fifths of it.
+	long    bool
+	targets []target
 }
 
 // optionalProgram names a baseline that the machine may lack.
@@ -41,6 +39,18 @@ const (
 	sharedWorkers  = 16
 	sharedWatchers = 100
 )
+
+// These are the sizes of most turns, in operations.
+const (
+	readTurn  = 10_000
+	writeTurn = 5000
+	// A Go client pings before each of its first writes after a pause. So a turn of 256 such clients must be long, or
+	// it would measure only that start. With the warm-up, a round stays below a namespace's 65,536 idempotency keys.
+	ownClientTurn, ownClientTurns = 15_000, 3
+)
+
+// leaderGets is the workload of the W4 benchmarks.
+var leaderGets = workload{clients: 256, size: 256, connectTo: leader, do: get(true /* linearizable */)}
 
 // oneValueLabel names the baseline that reads a document's bytes from a single key.
 const oneValueLabel = "one value"
@@ -61,14 +71,16 @@ var benchmarks = []benchmark{
 	{
 		id:             "R3",
 		title:          "read a prefix of 200 keys",
-		run:            documentLoad{keys: 200}.run,
+		work:           work{prepare: documentLoad{keys: 200}.prepare},
+		operations:     2000,
 		workersPerConn: sharedWorkers,
 		targets:        minThroughputRatio(4),
 	},
 	{
 		id:             "R3-go",
 		title:          "list 200 keys, 64 Go clients",
-		run:            listLoad{keys: 200}.run,
+		work:           work{prepare: listLoad{keys: 200}.prepare},
+		operations:     2000,
 		cluster:        clusterConfig{workersPerGoClient: 1},
 		workersPerConn: sharedWorkers,
 		targets:        minThroughputRatio(1),
@@ -76,9 +88,8 @@ var benchmarks = []benchmark{
 	{
 		id:           "R4",
 		title:        "last of 5,000 waiting readers",
-		fixedWork:    true,
-		run:          fleet{readers: 5000, keys: 2000, gzip: true}.run,
-		baseline:     fleet{readers: 5000, keys: 2000, gzip: true, asValue: true}.run,
+		work:         work{run: fleet{readers: 5000, keys: 2000, gzip: true}.run},
+		baseline:     work{run: fleet{readers: 5000, keys: 2000, gzip: true, asValue: true}.run},
 		baselineName: oneValueLabel,
 		targets: []target{
 			{metric: lastReaderTime, bound: 1.5},
@@ -89,7 +100,8 @@ var benchmarks = []benchmark{
 	{
 		id:         "R5",
 		title:      "reply size with gzip",
-		run:        documentLoad{keys: 2000, gzip: true}.run,
+		work:       work{prepare: documentLoad{keys: 2000, gzip: true}.prepare},
+		operations: 5000,
 		noBaseline: true,
 		targets: []target{
 			// The reply must be no larger than it is without gzip.
@@ -104,30 +116,27 @@ var benchmarks = []benchmark{
 	{
 		id:         "F2",
 		title:      "readers on a full member of 512 MiB",
-		fixedWork:  true,
 		noBaseline: true,
-		run:        fleet{readers: 13_000, keys: fleetKeys, fullStore: true}.run,
+		work:       work{run: fleet{readers: 13_000, keys: fleetKeys, fullStore: true}.run},
 		cluster:    clusterConfig{members: 1, secure: true, memoryLimit: "512MiB"},
 		targets:    []target{{metric: acceptedReaders}},
 	},
 	bareServerBenchmark("last of 5,000 readers of 200 keys", false /* secure */),
 	bareServerBenchmark("last of 5,000 readers over TLS", true /* secure */),
 	{
-		id:        "F3-consul",
-		title:     "last of 5,000 readers over TLS",
-		run:       fleetOf(5000).run,
-		fixedWork: true,
-		against:   consulProgram,
-		cluster:   clusterConfig{members: 1, secure: true},
-		targets:   []target{{metric: lastReaderTime}},
+		id:      "F3-consul",
+		title:   "last of 5,000 readers over TLS",
+		work:    work{run: fleetOf(5000).run},
+		against: consulProgram,
+		cluster: clusterConfig{members: 1, secure: true},
+		targets: []target{{metric: lastReaderTime}},
 	},
 	{
 		id:           "F4",
 		title:        "10,000 TLS readers return after a kill",
-		fixedWork:    true,
 		cluster:      clusterConfig{secure: true},
-		run:          reconnect{fleet: fleetOf(10_000)}.run,
-		baseline:     reconnect{fleet: fleetOf(10_000), handshakeOnly: true}.run,
+		work:         work{run: reconnect{fleet: fleetOf(10_000)}.run},
+		baseline:     work{run: reconnect{fleet: fleetOf(10_000), handshakeOnly: true}.run},
 		baselineName: "handshakes",
 		targets: []target{
 			{metric: lastReaderTime, bound: 1.5},
@@ -139,44 +148,56 @@ var benchmarks = []benchmark{
 		id:           "F5",
 		title:        "CPU for a 304",
 		cluster:      clusterConfig{members: 1},
-		run:          documentLoad{keys: 2000, conditional: true}.run,
-		baseline:     documentLoad{keys: 2000, conditional: true, bare: true}.run,
+		work:         work{prepare: documentLoad{keys: 2000, conditional: true}.prepare},
+		operations:   readTurn,
+		baseline:     work{prepare: documentLoad{keys: 2000, conditional: true, bare: true}.prepare},
 		baselineName: "bare net/http",
-		targets:      []target{{metric: cpuPerRead, bound: 1.25}},
+		targets:      []target{{metric: cpuPerOperation, bound: 1.15}},
 	},
 	{
-		id:      "H1",
-		title:   "plain HTTP get at a follower, 64 connections",
-		run:     plainReads,
-		targets: []target{{metric: throughput}},
+		id:         "H1",
+		title:      "plain HTTP get at a follower, 64 connections",
+		work:       work{prepare: plainReads},
+		operations: readTurn,
+		targets:    minThroughputRatio(3.5),
 	},
 	{
-		id:      "H1-nginx",
-		title:   "plain HTTP get at a follower, 64 connections",
-		run:     plainReads,
-		against: nginxProgram,
-		targets: []target{{metric: throughput}},
+		id:         "H1-nginx",
+		title:      "plain HTTP get at a follower, 64 connections",
+		work:       work{prepare: plainReads},
+		operations: readTurn,
+		against:    nginxProgram,
+		targets:    []target{{metric: throughput}},
 	},
 	{
-		id:      "H1-consul",
-		title:   "plain HTTP get at one member, 64 connections",
-		run:     plainReads,
-		against: consulProgram,
-		cluster: clusterConfig{members: 1},
-		targets: []target{{metric: throughput}},
+		id:         "H1-consul",
+		title:      "plain HTTP get at one member, 64 connections",
+		work:       work{prepare: plainReads},
+		operations: readTurn,
+		against:    consulProgram,
+		cluster:    clusterConfig{members: 1},
+		targets:    []target{{metric: throughput}},
+	},
+	{
+		id:         "H2",
+		title:      "get over TLS with a ServiceAccount token, 64 connections",
+		work:       work{prepare: plainReads},
+		operations: readTurn,
+		cluster:    clusterConfig{secure: true},
+		noBaseline: true,
+		targets:    []target{{metric: throughput}},
 	},
 	{
 		id:      "I1",
 		title:   "CPU of an idle member",
-		run:     idle,
+		work:    work{run: idle},
 		cluster: clusterConfig{memoryLimit: "512MiB", podTiming: true},
 		targets: []target{{metric: idleCPU, bound: 1}},
 	},
 	{
 		id:             "I2",
 		title:          "CPU of three members with 5,000 waiting readers",
-		run:            waitingLoad{readers: 5000}.run,
-		fixedWork:      true,
+		work:           work{run: waitingLoad{readers: 5000}.run},
 		cluster:        clusterConfig{memoryLimit: "512MiB", podTiming: true},
 		workersPerConn: sharedWatchers,
 		targets: []target{
@@ -187,25 +208,43 @@ var benchmarks = []benchmark{
 	{
 		id:           "B1",
 		title:        "import 20,000 keys",
-		fixedWork:    true,
-		run:          importKeys,
-		baseline:     putKeys,
+		work:         work{run: importKeys},
+		baseline:     work{run: putKeys},
 		baselineName: "single puts",
 		targets:      minThroughputRatio(10),
 	},
 	{
-		id:      "W1",
-		title:   "put 256 B, 1 client",
-		run:     workload{clients: 1, size: 256, connectTo: leader, do: put}.run,
-		targets: minThroughputRatio(1),
+		id:         "B2",
+		title:      "load 10,000 keys in the largest transactions",
+		work:       work{prepare: prepareBulkLoad},
+		operations: 10_000,
+		cluster:    clusterConfig{quota: largeQuota},
+		targets:    minThroughputRatio(2),
+	},
+	{
+		id:         "B3",
+		title:      "put a YAML file of 5 KB with its checks, 1 client",
+		work:       work{prepare: prepareFileWrites},
+		operations: 200,
+		targets:    []target{{metric: throughput}},
+	},
+	distantBenchmark("D1", "1 client", workload{clients: 1, size: 256, connectTo: leader, do: put}),
+	distantBenchmark("D16", "16 clients", workload{clients: 16, size: 256, do: put}),
+	distantBenchmark("D256", "256 clients", workload{clients: 256, size: 256, do: put}),
+	{
+		id:         "W1",
+		title:      "put 256 B, 1 client",
+		work:       work{prepare: workload{clients: 1, size: 256, connectTo: leader, do: put}.prepare},
+		operations: 400,
+		targets:    minThroughputRatio(1),
 	},
 	{
 		id:             "W2",
 		title:          "put 256 B, 256 clients",
-		run:            workload{clients: 256, size: 256, do: put}.run,
+		work:           work{prepare: workload{clients: 256, size: 256, do: put}.prepare},
+		operations:     writeTurn,
 		workersPerConn: sharedWorkers,
-		long:           true,
-		targets: append(minThroughputRatio(1), target{
+		targets: append(minThroughputRatio(1.2), target{
 			id:     "M1",
 			title:  "resident memory under W2",
 			metric: memory,
@@ -214,36 +253,37 @@ var benchmarks = []benchmark{
 	{
 		id:             "W2-go",
 		title:          "put 256 B, 256 workers share Go clients",
-		run:            workload{clients: 256, size: 256, do: put}.run,
+		work:           work{prepare: workload{clients: 256, size: 256, do: put}.prepare},
+		operations:     writeTurn,
 		cluster:        clusterConfig{workersPerGoClient: sharedWorkers},
 		workersPerConn: sharedWorkers,
-		long:           true,
-		targets:        minThroughputRatio(0.85),
+		targets:        minThroughputRatio(1),
 	},
 	{
 		id:             "W2-go-own",
 		title:          "put 256 B, 256 Go clients",
-		run:            workload{clients: 256, size: 256, do: put}.run,
+		work:           work{prepare: workload{clients: 256, size: 256, do: put}.prepare},
+		operations:     ownClientTurn,
+		turns:          ownClientTurns,
 		cluster:        clusterConfig{workersPerGoClient: 1},
 		workersPerConn: sharedWorkers,
-		long:           true,
 		targets:        minThroughputRatio(0.85),
 	},
 	{
 		id:             "W2-go-plain",
 		title:          "put 256 B without idempotency keys, 256 Go clients",
-		run:            workload{clients: 256, size: 256, do: put}.run,
+		work:           work{prepare: workload{clients: 256, size: 256, do: put}.prepare},
+		operations:     ownClientTurn,
+		turns:          ownClientTurns,
 		cluster:        clusterConfig{workersPerGoClient: 1, omitsKeys: true},
 		workersPerConn: sharedWorkers,
-		long:           true,
 		targets:        minThroughputRatio(0.85),
 	},
 	{
-		id:        "M2",
-		title:     "memory of 50 files with 100 versions each",
-		fixedWork: true,
-		long:      true,
-		run:       edits{files: 50, size: 50_000, versions: 100}.run,
+		id:    "M2",
+		title: "memory of 50 files with 100 versions each",
+		long:  true,
+		work:  work{run: edits{files: 50, size: 50_000, versions: 100}.run},
 		targets: []target{
 			{metric: memory, bound: 0.2},
 			{title: "the same after a restart", metric: memoryAfterRestart, bound: 0.2},
@@ -257,7 +297,8 @@ var benchmarks = []benchmark{
 		id:             "W4",
 		title:          "linearizable get, 256 clients",
 		workersPerConn: sharedWorkers,
-		run:            workload{clients: 256, size: 256, connectTo: leader, do: get(true /* linearizable */)}.run,
+		work:           work{prepare: leaderGets.prepare},
+		operations:     readTurn,
 		targets:        minThroughputRatio(1.1),
 	},
 	{
@@ -265,29 +306,32 @@ var benchmarks = []benchmark{
 		title:          "get, 256 workers share Go clients",
 		cluster:        clusterConfig{workersPerGoClient: sharedWorkers},
 		workersPerConn: sharedWorkers,
-		run:            workload{clients: 256, size: 256, connectTo: leader, do: get(true /* linearizable */)}.run,
-		targets:        []target{{metric: throughput}},
+		work:           work{prepare: leaderGets.prepare},
+		operations:     readTurn,
+		targets:        minThroughputRatio(1),
 	},
 	{
 		id:             "W4-go-own",
 		title:          "linearizable get, 256 Go clients",
 		cluster:        clusterConfig{workersPerGoClient: 1},
 		workersPerConn: sharedWorkers,
-		run:            workload{clients: 256, size: 256, connectTo: leader, do: get(true /* linearizable */)}.run,
+		work:           work{prepare: leaderGets.prepare},
+		operations:     readTurn,
 		targets:        []target{{metric: throughput}},
 	},
 	{
 		id:             "W5",
 		title:          "local get, 256 clients",
 		workersPerConn: sharedWorkers,
-		run:            workload{clients: 256, size: 256, do: get(false /* linearizable */)}.run,
+		work:           work{prepare: workload{clients: 256, size: 256, do: get(false /* linearizable */)}.prepare},
+		operations:     readTurn,
 		targets:        []target{{metric: throughput}},
 	},
 	{
 		id:             "W7",
 		title:          "delivery p99, 5,000 watchers",
 		workersPerConn: sharedWatchers,
-		run:            watchLoad{watchers: 5000, rate: 10, size: 1 << 10}.run,
+		work:           work{run: watchLoad{watchers: 5000, rate: 10, size: 1 << 10}.run},
 		targets:        []target{{metric: p99, bound: 0.32}},
 	},
 }
@@ -305,8 +349,9 @@ func renderBenchmark(id, title string, l documentLoad) benchmark {
 	return benchmark{
 		id:           id,
 		title:        title,
-		run:          l.run,
-		baseline:     value.run,
+		work:         work{prepare: l.prepare},
+		operations:   5000,
+		baseline:     work{prepare: value.prepare},
 		baselineName: oneValueLabel,
 		targets:      minThroughputRatio(0.8),
 	}
@@ -322,8 +367,7 @@ func readerMemoryBenchmark(title string, run workloadFunc) benchmark {
 	return benchmark{
 		id:         "F1",
 		title:      title,
-		run:        run,
-		fixedWork:  true,
+		work:       work{run: run},
 		noBaseline: true,
 		cluster:    clusterConfig{members: 1, secure: true},
 		targets:    []target{{metric: kibPerReader}},
@@ -336,10 +380,9 @@ func bareServerBenchmark(title string, secure bool) benchmark {
 	return benchmark{
 		id:           "F3",
 		title:        title,
-		run:          fleetOf(5000).run,
-		fixedWork:    true,
+		work:         work{run: fleetOf(5000).run},
 		cluster:      clusterConfig{members: 1, secure: secure},
-		baseline:     fleet{readers: 5000, keys: fleetKeys, bare: true}.run,
+		baseline:     work{run: fleet{readers: 5000, keys: fleetKeys, bare: true}.run},
 		baselineName: "bare server",
 		targets:      []target{{metric: lastReaderTime, bound: 2}},
 	}
@@ -353,40 +396,58 @@ func largeValueBenchmark(id, title string, corpus func() []byte, minRatio float6
 		id:             id,
 		title:          title,
 		workersPerConn: sharedWorkers,
-		long:           true,
 		cluster:        clusterConfig{quota: largeQuota},
-		run:            workload{clients: 64, size: 64 << 10, do: putExcerpts(corpus)}.run,
+		work:           work{prepare: workload{clients: 64, size: 64 << 10, do: putExcerpts(corpus)}.prepare},
+		operations:     700,
 		targets:        minThroughputRatio(minRatio),
 	}
 }
 
-// contenders returns the systems to measure, each with its workload. Conclave comes first, then its baselines.
-// path is the file of the program b.against.
-func (b benchmark) contenders(conclaveSystem conclave, etcdSystem etcd, path string) []contender {
-	conclaveSystem.clusterConfig = b.cluster
-	all := []contender{{system: conclaveSystem, work: b.run}}
-	if b.noBaseline {
+// distantBenchmark returns a benchmark of puts between distant members, with the timeouts of a RaftCluster.
+func distantBenchmark(id, clients string, w workload) benchmark {
+	return benchmark{
+		id:         id,
+		title:      "put between distant members, " + clients,
+		work:       work{prepare: w.prepare},
+		operations: 10 * w.clients,
+		turns:      4,
+		cluster:    clusterConfig{distant: true, podTiming: true},
+		targets:    []target{{metric: throughput}, {title: "p99 of the same", metric: p99}},
+	}
+}
+
+// contenders returns the systems to measure, each with its work. The first of the builds comes first, then the other
+// builds, and then the baselines. path is the file of the program b.against.
+func (b benchmark) contenders(builds []conclave, etcdSystem etcd, path string) (all []contender) {
+	for i, build := range builds {
+		build.clusterConfig = b.cluster
+		all = append(all, contender{system: build, work: b.work, isBuild: i > 0})
+	}
+	ours := builds[0]
+	switch {
+	case b.against == nginxProgram:
+		return append(all, contender{system: nginx{program: path, dataDir: ours.dataDir}, work: b.work})
+	case b.against == consulProgram:
+		consulSystem := consul{program: path, dataDir: ours.dataDir, secure: b.cluster.secure}
+		return append(all, contender{system: consulSystem, work: b.work})
+	case b.baselineName != "":
+		ours.clusterConfig = b.cluster
+		ours.label = b.baselineName
+		return append(all, contender{system: ours, work: b.baseline})
+	case b.noBaseline, etcdSystem.program == "":
 		return all
 	}
-	if b.against == nginxProgram {
-		return append(all, contender{system: nginx{program: path, dataDir: conclaveSystem.dataDir}, work: b.run})
-	}
-	if b.against == consulProgram {
-		consulSystem := consul{program: path, dataDir: conclaveSystem.dataDir, secure: b.cluster.secure}
-		return append(all, contender{system: consulSystem, work: b.run})
-	}
-	if b.baseline != nil {
-		conclaveSystem.label = b.baselineName
-		return append(all, contender{system: conclaveSystem, work: b.baseline})
+	if b.cluster.distant {
+		etcdSystem.delay = ours.delay
 	}
 	// If Conclave's workers share their clients, etcd's do too, so that both have the same number of clients.
 	if b.cluster.workersPerGoClient <= 1 {
-		all = append(all, contender{system: etcdSystem, work: b.run})
+		all = append(all, contender{system: etcdSystem, work: b.work})
 	}
 	if b.workersPerConn > 0 {
 		etcdSystem.label = "etcd shared"
 		etcdSystem.workersPerConn = b.workersPerConn
-		all = append(all, contender{system: etcdSystem, work: b.run})
+		all = append(all, contender{system: etcdSystem, work: b.work})
 	}
 	return all
 }

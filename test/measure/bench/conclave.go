@@ -23,6 +23,8 @@ type conclave struct {
 	flags []string
 	// label is the system's name in tables.
 	label string
+	// delay is the time that a message takes between distant members.
+	delay time.Duration
 	clusterConfig
 }
 
@@ -40,6 +42,8 @@ type clusterConfig struct {
 	workersPerGoClient int
 	// omitsKeys makes those clients put without an idempotency key, as etcd's do.
 	omitsKeys bool
+	// distant delays the messages between members, by the delay of the system.
+	distant bool
 }
 
 func (s conclave) name() string { return s.label }
@@ -56,8 +60,8 @@ func (s conclave) version() string {
 // conclaveCluster is a running Conclave cluster.
 type conclaveCluster struct {
 	*cluster
-	// peer holds the address of each member's peer port.
-	peer []string
+	// peer holds the address of each member's peer port, and advertised the address at which the others reach it.
+	peer, advertised []string
 	// ops holds the address of each member's operations port.
 	ops []string
 	// goClients is nil if workers get plain HTTP clients.
@@ -73,6 +77,9 @@ func (s conclave) start(ctx context.Context) (deployment, error) {
 	c, err := newCluster(s.dataDir, "conclave")
 	if err != nil {
 		return nil, err
+	}
+	if s.distant {
+		c.delay = s.delay
 	}
 	d := &conclaveCluster{cluster: c}
 	if s.workersPerGoClient > 0 {
@@ -90,7 +97,7 @@ func (s conclave) start(ctx context.Context) (deployment, error) {
 		}
 	}
 	if err := d.takeAddresses(members); err != nil {
-		return nil, err
+		return d, err
 	}
 	for i := range members {
 		c.add(memberName(i), s.program, s.memberArgs(d, i, token)...)
@@ -115,7 +122,7 @@ func (s conclave) start(ctx context.Context) (deployment, error) {
 
 // takeAddresses gives each member a client address, a peer address and an operations address.
 func (d *conclaveCluster) takeAddresses(members int) error {
-	for range members {
+	for i := range members {
 		for _, addresses := range []*[]string{&d.http, &d.peer, &d.ops} {
 			address, err := takePort()
 			if err != nil {
@@ -123,6 +130,11 @@ func (d *conclaveCluster) takeAddresses(members int) error {
 			}
 			*addresses = append(*addresses, address)
 		}
+		advertised, err := d.advertise(d.peer[i])
+		if err != nil {
+			return err
+		}
+		d.advertised = append(d.advertised, advertised)
 	}
 	return nil
 }
@@ -130,7 +142,7 @@ func (d *conclaveCluster) takeAddresses(members int) error {
 // memberArgs returns the flags of one member's node.
 func (s conclave) memberArgs(d *conclaveCluster, member int, tokenFile string) []string {
 	var peers []string
-	for i, address := range d.peer {
+	for i, address := range d.advertised {
 		peers = append(peers, memberName(i)+"="+address)
 	}
 	name := memberName(member)

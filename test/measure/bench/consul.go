@@ -121,7 +121,7 @@ func (d consulServer) checkWaiting(context.Context, int) (metrics, error) {
 	}
 	time.Sleep(time.Second)
 	after, err := d.cpu()
-	if err == nil && after-before > 3*clockTick {
+	if err == nil && after-before >= 40*time.Millisecond {
 		err = fmt.Errorf("the server still used %v of CPU in a second", after-before)
 	}
 	return nil, err

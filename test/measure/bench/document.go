@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"sync"
+	"time"
 )
 
 const (
@@ -62,47 +63,53 @@ type documentLoad struct {
 	bare bool
 }
 
-// run stores the keys, and measures how fast clients, spread over all members, read them.
-func (l documentLoad) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
+// prepare stores the keys, and connects the readers to all members.
+func (l documentLoad) prepare(ctx context.Context, d deployment) (turnFunc, error) {
 	ours, isConclave := d.(*conclaveCluster)
 	if !isConclave {
 		// etcd renders no documents. Its counterpart is a range read.
-		return listLoad{keys: l.keys}.run(ctx, d, p)
+		return listLoad{keys: l.keys}.prepare(ctx, d)
 	}
-	clients, err := connectAll(d, documentClients, allMembers)
+	clients, err := connectForTurns(ctx, d, documentClients, allMembers)
 	if err != nil {
-		return m, err
+		return nil, err
 	}
-	defer closeAll(clients)
 	pairs := sampleConfig(l.keys)
 	if err := putInBatches(ctx, clients[0], pairs); err != nil {
-		return m, err
+		return nil, err
 	}
-	readers := load{clients: clients, warmUp: p.warmUp, duration: p.duration, onWarm: p.onWarm}
 	for _, c := range clients {
 		c.(*httpClient).gzip = l.gzip
 	}
 	doc, err := l.prepareDocument(ctx, ours, clients[0].(*httpClient), pairs)
 	if err != nil {
+		return nil, err
+	}
+	read := workers{clients: clients, do: l.read(doc)}.turnFunc()
+	switch {
+	case l.busy:
+		writers, err := connectForTurns(ctx, d, busyWriters, allMembers)
+		return withWrites(read, writers), err
+	case l.gzip:
+		return withCompressions(read, ours, doc), nil
+	}
+	return read, nil
+}
+
+// withCompressions returns turns that also report the document's sizes, and how often a member has compressed it.
+func withCompressions(read turnFunc, d *conclaveCluster, doc document) turnFunc {
+	return func(ctx context.Context, operations int) (measurement, error) {
+		m, err := read(ctx, operations)
+		if err != nil {
+			return m, err
+		}
+		m.SentBytes = len(doc.body)
+		m.PlainBytes = doc.plainBytes
+		after, err := d.scrape(ctx)
+		// With nil for the earlier metrics, this counts all compressions since each member started.
+		m.Compressions = after.maxIncrease(compressionsMetric, nil)
 		return m, err
 	}
-	readers.do = l.read(doc)
-	if l.busy {
-		return runWithWrites(ctx, d, readers)
-	}
-	m, err = readers.run(ctx, d)
-	if err != nil {
-		return m, err
-	}
-	if l.bare {
-		return m, nil // The bare server has no metrics.
-	}
-	m.SentBytes = len(doc.body)
-	m.PlainBytes = doc.plainBytes
-	after, err := ours.scrape(ctx)
-	// With nil for the earlier metrics, this counts all compressions since each member started.
-	m.Compressions = after.maxIncrease(compressionsMetric, nil)
-	return m, err
 }
 
 // prepareDocument returns the document that the readers must get. For a baseline, it also sets up the single key
@@ -149,29 +156,33 @@ func (l documentLoad) read(doc document) operation {
 	}
 }
 
-// runWithWrites runs a read load while other clients write. Failed writes count as failures too.
-func runWithWrites(ctx context.Context, d deployment, readers load) (measurement, error) {
-	clients, err := connectAll(d, busyWriters, allMembers)
-	if err != nil {
-		return measurement{}, err
+// withWrites returns turns during which the writers put busyRate keys a second. Failed writes count as failures too.
+func withWrites(read turnFunc, writers []client) turnFunc {
+	write := put(valueOfSize(256), keyCount)
+	return func(ctx context.Context, operations int) (measurement, error) {
+		due := time.NewTicker(time.Second / busyRate)
+		defer due.Stop()
+		stop := make(chan struct{})
+		written := newTally()
+		var writing sync.WaitGroup
+		for i, c := range writers {
+			writing.Go(func() {
+				random := rand.New(rand.NewPCG(uint64(i), 1))
+				for {
+					select {
+					case <-stop:
+						return
+					case <-due.C:
+						written.run(ctx, write, c, random)
+					}
+				}
+			})
+		}
+		m, err := read(ctx, operations)
+		close(stop)
+		writing.Wait()
+		m.Failed += written.failed
+		m.failure = errors.Join(m.failure, written.failure)
+		return m, err
 	}
-	defer closeAll(clients)
-	writers := load{
-		clients:  clients,
-		do:       put(valueOfSize(256), keyCount),
-		warmUp:   readers.warmUp,
-		duration: readers.duration,
-		rate:     busyRate,
-	}
-	var (
-		writing  sync.WaitGroup
-		written  measurement
-		errWrite error
-	)
-	writing.Go(func() { written, errWrite = writers.run(ctx, d) })
-	m, err := readers.run(ctx, d)
-	writing.Wait()
-	m.Failed += written.Failed
-	m.failure = errors.Join(m.failure, written.failure)
-	return m, errors.Join(err, errWrite)
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os/exec"
@@ -24,6 +25,8 @@ type etcd struct {
 	label            string
 	// workersPerConn is how many workers share a connection. HTTP/2 multiplexes their requests.
 	workersPerConn int
+	// delay is the time that a message takes between members.
+	delay time.Duration
 }
 
 func (s etcd) name() string { return s.label }
@@ -60,20 +63,20 @@ func (s etcd) start(ctx context.Context) (deployment, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.delay = s.delay
 	d := &etcdCluster{cluster: c, workersPerConn: max(1, s.workersPerConn)}
-	var peers, initial []string
+	var peers, advertised, initial []string
 	for i := range clusterSize {
-		at, err := takePort()
-		if err != nil {
-			return nil, err
-		}
-		peer, err := takePort()
-		if err != nil {
-			return nil, err
+		at, errClient := takePort()
+		peer, errPeer := takePort()
+		reachedAt, err := c.advertise(peer)
+		if err := errors.Join(errClient, errPeer, err); err != nil {
+			return d, err
 		}
 		peers = append(peers, "http://"+peer)
+		advertised = append(advertised, "http://"+reachedAt)
 		d.endpoints = append(d.endpoints, "http://"+at)
-		initial = append(initial, memberName(i)+"="+peers[i])
+		initial = append(initial, memberName(i)+"="+advertised[i])
 	}
 	d.shared = make([]*sharedConnection, len(peers))
 	for i := range peers {
@@ -81,7 +84,7 @@ func (s etcd) start(ctx context.Context) (deployment, error) {
 		args := []string{
 			"--name", name, "--data-dir", c.dir + "/" + name, "--log-level", "error",
 			"--listen-client-urls", d.endpoints[i], "--advertise-client-urls", d.endpoints[i],
-			"--listen-peer-urls", peers[i], "--initial-advertise-peer-urls", peers[i],
+			"--listen-peer-urls", peers[i], "--initial-advertise-peer-urls", advertised[i],
 			"--initial-cluster", strings.Join(initial, ","), "--initial-cluster-state", "new",
 			"--quota-backend-bytes", strconv.FormatInt(largeQuota, 10),
 		}

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// idleTime is how long an idle cluster is measured. It is long, because Linux reports CPU time only in steps of
-// 10 ms.
+// idleTime is how long an idle cluster is measured. It is long enough to include the members' periodic work.
 const idleTime = 15 * time.Second
 
 // idle measures the CPU time of a cluster that has a few keys and gets no requests.
@@ -20,9 +19,6 @@ func idle(ctx context.Context, d deployment, p plan) (measurement, error) {
 // measureIdleCPU waits for the warm-up, and then measures the servers' CPU time for idleTime.
 func measureIdleCPU(d deployment, p plan) (measurement, error) {
 	time.Sleep(p.warmUp)
-	if p.onWarm != nil {
-		p.onWarm()
-	}
 	before, err := d.processes().cpu()
 	if err != nil {
 		return measurement{}, err

@@ -14,19 +14,18 @@ type rangeReader interface {
 // listLoad reads one unchanged prefix from all members, through each system's own Go client.
 type listLoad struct{ keys int }
 
-// run stores the keys, and measures how fast the clients list them.
-func (l listLoad) run(ctx context.Context, d deployment, p plan) (measurement, error) {
-	clients, err := connectAll(d, documentClients, allMembers)
+// prepare stores the keys, and connects the clients that list them.
+func (l listLoad) prepare(ctx context.Context, d deployment) (turnFunc, error) {
+	clients, err := connectForTurns(ctx, d, documentClients, allMembers)
 	if err != nil {
-		return measurement{}, err
+		return nil, err
 	}
-	defer closeAll(clients)
 	pairs := sampleConfig(l.keys)
 	if err := putInBatches(ctx, clients[0], pairs); err != nil {
-		return measurement{}, err
+		return nil, err
 	}
 	list := func(ctx context.Context, c client, _ *rand.Rand) error {
 		return c.(rangeReader).readRange(ctx, pairs)
 	}
-	return load{clients: clients, do: list, warmUp: p.warmUp, duration: p.duration, onWarm: p.onWarm}.run(ctx, d)
+	return workers{clients: clients, do: list}.turnFunc(), nil
 }

@@ -29,10 +29,12 @@ type measurement struct {
 	Operations, Failed int64
 	// Took is the duration of the measured load.
 	Took time.Duration
-	// P50, P99 and P999 are latencies in microseconds.
-	P50, P99, P999 int64
-	// CPU is the servers' total CPU time.
-	CPU time.Duration
+	// P50 and P99 are latencies in microseconds.
+	P50, P99 int64
+	// latencies holds all latencies.
+	latencies *hdrhistogram.Histogram
+	// CPU is the servers' total CPU time, and ClientCPU this program's during turns.
+	CPU, ClientCPU time.Duration
 	// Resident is the servers' resident memory in bytes, at the end or while the readers wait.
 	Resident int64
 	// Restarted is their memory after a restart, and RestartPeak its peak since that restart.
@@ -63,7 +65,7 @@ func (m measurement) cpuPerThousand() float64 {
 	return m.CPU.Seconds() / max(1, float64(m.Operations)) * 1000
 }
 
-// load runs one worker for each client. All workers repeat the same operation.
+// load runs one worker for each client, for a fixed time. All workers repeat the same operation.
 type load struct {
 	clients []client
 	do      operation
@@ -75,8 +77,6 @@ type load struct {
 	rate float64
 	// onLatency, if not nil, is called with the latency of each measured operation.
 	onLatency func(took time.Duration)
-	// onWarm, if not nil, is called when the warm-up ends.
-	onWarm func()
 }
 
 // tally accumulates the results of all workers of a load.
@@ -101,9 +101,6 @@ func (l load) run(ctx context.Context, d deployment) (measurement, error) {
 		running.Go(func() { l.work(ctx, i, done, begin, end) })
 	}
 	time.Sleep(time.Until(begin))
-	if l.onWarm != nil {
-		l.onWarm()
-	}
 	before, err := d.processes().cpu()
 	time.Sleep(time.Until(end))
 	after, errAfter := d.processes().cpu()
@@ -185,14 +182,15 @@ func (t *tally) recordFailure(err error) {
 }
 
 func (t *tally) summary() measurement {
-	return measurement{
-		Operations: t.operations,
-		Failed:     t.failed,
-		failure:    t.failure,
-		P50:        t.latencies.ValueAtQuantile(50),
-		P99:        t.latencies.ValueAtQuantile(99),
-		P999:       t.latencies.ValueAtQuantile(99.9),
-	}
+	m := measurement{Operations: t.operations, Failed: t.failed, failure: t.failure}
+	m.setLatencies(t.latencies)
+	return m
+}
+
+// setLatencies sets the latencies and their quantiles.
+func (m *measurement) setLatencies(h *hdrhistogram.Histogram) {
+	m.latencies = h
+	m.P50, m.P99 = h.ValueAtQuantile(50), h.ValueAtQuantile(99)
 }
 
 // newHistogram returns an empty latency histogram.

@@ -1,14 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
@@ -21,13 +25,16 @@ const fullRounds, fullSeconds = 3, 5
 type settings struct {
 	rounds        int
 	maxRounds     int
+	turns         int
 	seconds       float64
+	delay         time.Duration
 	quick         bool
 	only          []string
 	keys, readers int
 	cli           string
 	consul, nginx string
 	node, etcd    string
+	builds        map[string]string
 	dir, pagePath string
 }
 
@@ -50,9 +57,11 @@ func command() *cobra.Command {
 	}
 	flags := c.Flags()
 	flags.IntVar(&s.rounds, "rounds", fullRounds, "rounds of each workload")
-	flags.IntVar(&s.maxRounds, "max-rounds", 3*fullRounds, "the most rounds of a workload whose rounds disagree")
-	flags.Float64Var(&s.seconds, "seconds", fullSeconds, "length of a round of W2 and W3; the others take three fifths")
-	flags.BoolVar(&s.quick, "quick", false, "run one round of one second")
+	flags.IntVar(&s.maxRounds, "max-rounds", 3*fullRounds, "the most rounds of a workload without turns whose rounds disagree")
+	flags.IntVar(&s.turns, "turns", 0, "turns of each system in a round (default: 8 for most workloads)")
+	flags.Float64Var(&s.seconds, "seconds", fullSeconds, "length of a round of M2; others without turns take three fifths")
+	flags.DurationVar(&s.delay, "delay", defaultDelay, "time between the members in D1, D16 and D256, in each direction")
+	flags.BoolVar(&s.quick, "quick", false, "run one round of two turns or one second")
 	flags.StringSliceVar(&s.only, "only", nil, "workloads to run, such as R1,W2; failover and large run only if named")
 	flags.IntVar(&s.keys, "keys", 1_000_000, "keys of the workload large")
 	flags.IntVar(&s.readers, "readers", 0, "at most this many readers in R4, I2 and F1 to F4, to try them out")
@@ -60,15 +69,16 @@ func command() *cobra.Command {
 	flags.StringVar(&s.nginx, "nginx", "nginx", "the nginx program; H1-nginx is skipped without it")
 	flags.StringVar(&s.cli, "conclave", "bin/conclave", "the conclave program, for B1")
 	flags.StringVar(&s.node, "node", "", "the node program (required)")
-	flags.StringVar(&s.etcd, "etcd", "", "the etcd program (required)")
+	flags.StringVar(&s.etcd, "etcd", "", "the etcd program; without it, nothing is compared with etcd")
+	flags.StringToStringVar(&s.builds, "build", nil, "NAME=PROGRAM: another build of the node to compare with; repeatable")
 	flags.StringVar(&s.dir, "dir", "", "directory for all data, on the disk to be measured (required)")
 	flags.StringVar(&s.pagePath, "write", "", "page that a full run updates")
-	for _, name := range []string{"node", "etcd", "dir"} {
+	for _, name := range []string{"node", "dir"} {
 		if err := c.MarkFlagRequired(name); err != nil {
 			panic(err) // the flag is defined above
 		}
 	}
-	c.AddCommand(featuresCommand(), profileCommand(), compareCommand(), soakCommand(), bareCommand(), barePollsCommand())
+	c.AddCommand(featuresCommand(), profileCommand(), soakCommand(), bareCommand(), barePollsCommand())
 	return c
 }
 
@@ -77,15 +87,20 @@ func (s settings) run(ctx context.Context) error {
 	if s.quick {
 		s.rounds = 1
 		s.maxRounds = 1
+		s.turns = 2
 		s.seconds = 1
 	}
-	if s.rounds < 1 || s.seconds <= 0 || s.keys < 1 {
-		return errors.New("--rounds, --seconds and --keys must be above 0")
+	if s.rounds < 1 || s.seconds <= 0 || s.keys < 1 || s.delay <= 0 || s.turns < 0 {
+		return errors.New("--rounds, --turns, --seconds, --delay and --keys must be above 0")
 	}
-	// A partial or shortened run must not update the manual.
-	partial := len(s.only) > 0 || s.readers > 0
+	if s.etcd == "" && (slices.Contains(s.only, failoverName) || slices.Contains(s.only, largeName)) {
+		return errors.New("failover and large compare with etcd; give its path with --etcd")
+	}
+	// A partial, shortened or varied run must not update the manual.
+	partial := len(s.only) > 0 || s.readers > 0 || s.etcd == ""
 	shortened := s.rounds < fullRounds || s.seconds < fullSeconds
-	if partial || shortened {
+	varied := s.turns > 0 || s.delay != defaultDelay || len(s.builds) > 0
+	if partial || shortened || varied {
 		s.pagePath = ""
 	}
 	if s.pagePath != "" {
@@ -94,13 +109,12 @@ func (s settings) run(ctx context.Context) error {
 			return err
 		}
 	}
+	for _, program := range append(slices.Collect(maps.Values(s.builds)), s.node, cmp.Or(s.etcd, s.node)) {
+		if _, err := exec.LookPath(program); err != nil {
+			return err
+		}
+	}
 	var err error
-	if s.node, err = exec.LookPath(s.node); err != nil {
-		return err
-	}
-	if s.etcd, err = exec.LookPath(s.etcd); err != nil {
-		return err
-	}
 	if s.dir, err = makeRunDir(s.dir); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"slices"
@@ -26,6 +27,7 @@ func (s settings) measure(ctx context.Context) (report, error) {
 	p := plan{
 		rounds:    s.rounds,
 		maxRounds: s.maxRounds,
+		turns:     s.turns,
 		warmUp:    duration / 4,
 		duration:  duration,
 		readers:   s.readers,
@@ -33,12 +35,16 @@ func (s settings) measure(ctx context.Context) (report, error) {
 		cli:       s.cli,
 		log:       os.Stderr,
 	}
-	ours := conclave{program: s.node, dataDir: s.dir, label: "Conclave"}
+	ours := conclave{program: s.node, dataDir: s.dir, label: "Conclave", delay: s.delay}
+	builds := []conclave{ours}
+	for _, name := range slices.Sorted(maps.Keys(s.builds)) {
+		builds = append(builds, conclave{program: s.builds[name], dataDir: s.dir, label: name, delay: s.delay})
+	}
 	etcdSystem := etcd{program: s.etcd, dataDir: s.dir, label: "etcd", workersPerConn: 1}
-	rep := report{
-		machine:  describeMachine(s.dir),
-		plan:     p,
-		versions: []string{"Conclave " + ours.version(), "etcd " + etcdSystem.version()},
+	rep := report{machine: describeMachine(s.dir), plan: p, delay: s.delay}
+	rep.versions = []string{"Conclave " + ours.version()}
+	if s.etcd != "" {
+		rep.versions = append(rep.versions, "etcd "+etcdSystem.version())
 	}
 	paths := map[optionalProgram]string{consulProgram: s.consul, nginxProgram: findNginx(s.nginx)}
 	for _, bench := range selected {
@@ -52,7 +58,7 @@ func (s settings) measure(ctx context.Context) (report, error) {
 			rep.rows = append(rep.rows, skipped)
 			continue
 		}
-		contenders := bench.contenders(ours, etcdSystem, path)
+		contenders := bench.contenders(builds, etcdSystem, path)
 		r, failure := bench.scaleDurations(p).measure(ctx, bench, contenders)
 		if ctx.Err() != nil {
 			return rep, errors.Join(err, ctx.Err())
@@ -110,7 +116,7 @@ func (s settings) measureFailovers(ctx context.Context, p plan, ours conclave, e
 	return nil
 }
 
-// measureLarge measures stores of many keys. The systems take turns, each on a
+// measureLarge measures stores of many keys. The systems run one by one, each on a
 // cluster that is filled for that round.
 func (s settings) measureLarge(ctx context.Context, p plan, ours conclave, etcdSystem etcd, rep *report) error {
 	if !slices.Contains(s.only, largeName) {

@@ -4,13 +4,13 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/base64"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/http"
 	"strings"
-	"time"
 )
 
 // plainConnections is the number of keep-alive connections in plainReads.
@@ -18,7 +18,7 @@ const plainConnections = 64
 
 // plainKey and plainValue are what plainReads reads.
 var (
-	plainKey   = keyName(0)
+	plainKey   = samplePrefix + "000000"
 	plainValue = valueOfSize(256)
 )
 
@@ -60,13 +60,14 @@ func newPlainRead(d deployment, member int, key string, value []byte) plainRead 
 // lightClient sends a prepared request on one connection. It costs far less CPU than an
 // http.Client, so the server's cost decides the result.
 type lightClient struct {
+	read      plainRead
 	conn      net.Conn
 	responses *bufio.Reader
 	body      bytes.Buffer
 }
 
-func (c *lightClient) do(read plainRead) error {
-	if _, err := c.conn.Write(read.request); err != nil {
+func (c *lightClient) do() error {
+	if _, err := c.conn.Write(c.read.request); err != nil {
 		return err
 	}
 	response, err := http.ReadResponse(c.responses, nil)
@@ -78,43 +79,60 @@ func (c *lightClient) do(read plainRead) error {
 	if _, err := c.body.ReadFrom(response.Body); err != nil {
 		return err
 	}
-	if response.StatusCode != http.StatusOK || !bytes.Contains(c.body.Bytes(), read.want) {
+	if response.StatusCode != http.StatusOK || !bytes.Contains(c.body.Bytes(), c.read.want) {
 		return fmt.Errorf("got %s %.80q, want the value", response.Status, c.body.Bytes())
 	}
 	return nil
 }
 
-// plainReads reads one key at a follower, or at the only member.
-func plainReads(ctx context.Context, d deployment, p plan) (measurement, error) {
+// plainReads prepares reads of one key at a follower, or at the only member. On a secure cluster, each connection
+// uses TLS and has a ServiceAccount token of its own, as a pod does.
+func plainReads(ctx context.Context, d deployment) (turnFunc, error) {
 	leader, err := d.leader(ctx)
 	if err != nil {
-		return measurement{}, err
+		return nil, err
 	}
 	if err := storePlainValue(ctx, d, leader); err != nil {
-		return measurement{}, err
+		return nil, err
 	}
 	follower := (leader + 1) % len(d.processes().servers)
-	read := newPlainRead(d, follower, plainKey, plainValue)
 	pool := make(chan *lightClient, plainConnections)
-	for range plainConnections {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", read.address)
+	for i := range plainConnections {
+		c, err := dialLightClient(ctx, d, follower, i)
 		if err != nil {
-			return measurement{}, err
+			return nil, err
 		}
-		defer conn.Close()
-		if err := conn.SetDeadline(time.Now().Add(p.warmUp + p.duration + opTimeout)); err != nil {
-			return measurement{}, err
-		}
-		pool <- &lightClient{conn: conn, responses: bufio.NewReader(conn)}
+		pool <- c
 	}
 	do := func(context.Context, client, *rand.Rand) error {
 		c := <-pool
 		defer func() { pool <- c }()
-		return c.do(read)
+		return c.do()
 	}
-	// load starts one worker for each client. These clients stay nil, because do uses the pool instead.
-	workers := make([]client, plainConnections)
-	return load{clients: workers, do: do, warmUp: p.warmUp, duration: p.duration, onWarm: p.onWarm}.run(ctx, d)
+	// There is one worker for each client. These clients stay nil, because do uses the pool instead.
+	return workers{clients: make([]client, plainConnections), do: do}.turnFunc(), nil
+}
+
+// dialLightClient connects the reader with the given number to a member, until ctx ends.
+func dialLightClient(ctx context.Context, d deployment, member, number int) (*lightClient, error) {
+	read := newPlainRead(d, member, plainKey, plainValue)
+	dial := new(net.Dialer).DialContext
+	if credentials := d.processes().credentials; credentials != nil {
+		if err := credentials.sign(number + 1); err != nil {
+			return nil, err
+		}
+		dial = (&tls.Dialer{Config: credentials.client}).DialContext
+		read.address = d.processes().https[member]
+		read.request = fmt.Appendf(bytes.TrimSuffix(read.request, []byte("\r\n")),
+			"Authorization: Bearer %s\r\n\r\n", credentials.tokens[number])
+	}
+	conn, err := dial(ctx, "tcp", read.address)
+	if err != nil {
+		return nil, err
+	}
+	// Closing also ends a read that is stuck when the round times out.
+	context.AfterFunc(ctx, func() { conn.Close() })
+	return &lightClient{read: read, conn: conn, responses: bufio.NewReader(conn)}, nil
 }
 
 // storePlainValue writes the key that plainReads reads. nginx already has it in its configuration.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Servers listen on a range of ports from firstPort on, below Linux's ephemeral ports.
@@ -91,32 +92,24 @@ func (s *server) kill() {
 	s.cmd = nil
 }
 
-// clockTick is the unit of CPU time in /proc on all machines that Go runs on.
-const clockTick = 10 * time.Millisecond
-
 // cpu returns the server's CPU time, summed over all its restarts.
 func (s *server) cpu() (time.Duration, error) {
 	if !s.running() {
 		return s.earlierCPU, nil
 	}
-	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.cmd.Process.Pid))
-	if err != nil {
-		return 0, err
+	used, err := processCPU(s.cmd.Process.Pid)
+	return s.earlierCPU + used, err
+}
+
+// processCPU returns the CPU time of a process. It reads the clock that clock_getcpuclockid(3) names, because /proc
+// counts in steps of 10 ms, which is too coarse for a turn.
+func processCPU(pid int) (time.Duration, error) {
+	const schedulerClock = 2
+	var t unix.Timespec
+	if err := unix.ClockGettime(int32(^pid<<3|schedulerClock), &t); err != nil {
+		return 0, fmt.Errorf("CPU time of process %d: %w", pid, err)
 	}
-	// Skip the program's name, which is in parentheses and may contain spaces.
-	fields := bytes.Fields(raw[bytes.LastIndexByte(raw, ')')+1:])
-	if len(fields) < 13 {
-		return 0, fmt.Errorf("/proc/%d/stat has %d fields", s.cmd.Process.Pid, len(fields))
-	}
-	var ticks int64
-	for _, field := range fields[11:13] { // utime and stime
-		value, err := strconv.ParseInt(string(field), 10, 64)
-		if err != nil {
-			return 0, err
-		}
-		ticks += value
-	}
-	return s.earlierCPU + time.Duration(ticks)*clockTick, nil
+	return time.Duration(t.Nano()), nil
 }
 
 // resident returns the process's resident set size in bytes, including resident pages of mapped files.
@@ -151,6 +144,9 @@ type cluster struct {
 	http, https []string
 	// credentials is nil without HTTPS.
 	credentials *credentials
+	// delay is the time that a message takes between members, and proxies holds the listeners that add it.
+	delay   time.Duration
+	proxies []net.Listener
 }
 
 // newCluster makes an empty directory for a cluster.
@@ -192,6 +188,9 @@ func (c *cluster) kill() {
 // remove ends all servers and deletes their data.
 func (c *cluster) remove() error {
 	c.kill()
+	for _, proxy := range c.proxies {
+		proxy.Close()
+	}
 	return os.RemoveAll(c.dir)
 }
 

@@ -9,7 +9,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -54,8 +56,8 @@ func profileCommand() *cobra.Command {
 
 // run takes the profiles of each workload on a cluster of its own.
 func (o profileOptions) run(ctx context.Context, names []string) error {
-	if o.seconds < 1 || o.warmUp < 0 {
-		return errors.New("--seconds must be above 0, and --warm not below")
+	if o.seconds < 1 || o.warmUp < 1 {
+		return errors.New("--seconds and --warm must be above 0")
 	}
 	if err := os.MkdirAll(o.into, 0o755); err != nil {
 		return err
@@ -68,14 +70,14 @@ func (o profileOptions) run(ctx context.Context, names []string) error {
 		return err
 	}
 	for _, bench := range selected {
-		if bench.fixedWork {
-			return fmt.Errorf("%s is too short to profile; use a steady workload such as R1 or W2", bench.id)
+		if bench.prepare == nil {
+			return fmt.Errorf("%s has no steady load to profile; use a workload such as R1 or W2", bench.id)
 		}
 		take := func(ctx context.Context, d deployment) ([]string, error) {
-			return o.take(ctx, d.(*conclaveCluster), bench.id, bench.run)
+			return o.take(ctx, d.(*conclaveCluster), bench)
 		}
-		taken, err := onCluster(ctx,
-			conclave{program: o.node, dataDir: o.dir, label: "Conclave", clusterConfig: bench.cluster}, take)
+		ours := conclave{program: o.node, dataDir: o.dir, delay: defaultDelay, clusterConfig: bench.cluster}
+		taken, err := onCluster(ctx, ours, take)
 		if err != nil {
 			return fmt.Errorf("%s: %w", bench.id, err)
 		}
@@ -88,30 +90,29 @@ func (o profileOptions) run(ctx context.Context, names []string) error {
 	return nil
 }
 
-// take puts the load on the cluster and takes the profiles of the leader. It
-// returns their paths.
-func (o profileOptions) take(ctx context.Context, d *conclaveCluster, name string, run workloadFunc) ([]string, error) {
-	member, err := d.leader(ctx)
+// take puts the load on the cluster, and takes the profiles of the busiest member. It returns their paths.
+func (o profileOptions) take(ctx context.Context, d *conclaveCluster, bench benchmark) ([]string, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	turn, err := bench.prepare(ctx, d)
 	if err != nil {
 		return nil, err
 	}
-	begun := make(chan struct{})
+	var isDone atomic.Bool
 	ended := make(chan error, 1)
-	// The load must outlast the CPU profile, the allocation profile and the trace. They are taken one at a time,
-	// so that none includes another's overhead. Two extra seconds let the last download finish.
-	duration := time.Duration(2*o.seconds+traceSeconds+2) * time.Second
-	p := plan{warmUp: time.Duration(o.warmUp) * time.Second, duration: duration, onWarm: func() { close(begun) }}
 	go func() {
-		_, err := run(ctx, d, p)
+		var err error
+		for err == nil && !isDone.Load() {
+			_, err = turn(ctx, bench.operations)
+		}
 		ended <- err
 	}()
-	select {
-	case <-begun:
-	case err := <-ended:
+	member, err := d.busiest(time.Duration(o.warmUp) * time.Second)
+	if err != nil {
 		return nil, err
 	}
-
-	pathOf := func(suffix string) string { return filepath.Join(o.into, name+"-"+suffix) }
+	// The profiles are taken one at a time, so that none includes another's overhead.
+	pathOf := func(suffix string) string { return filepath.Join(o.into, bench.id+"-"+suffix) }
 	fetch := func(endpoint string, seconds int, path string) error {
 		url := fmt.Sprintf("http://%s/debug/pprof/%s?seconds=%d", d.ops[member], endpoint, seconds)
 		return download(ctx, url, path)
@@ -124,11 +125,33 @@ func (o profileOptions) take(ctx context.Context, d *conclaveCluster, name strin
 	cpuErr := fetch("profile", o.seconds, cpuPath)
 	allocationsErr := fetch("allocs", o.seconds, allocationsPath)
 	traceErr := fetch("trace", traceSeconds, tracePath)
+	isDone.Store(true)
 	loadErr := <-ended
 	if err := errors.Join(cpuErr, allocationsErr, traceErr, loadErr); err != nil {
 		return nil, err
 	}
 	return []string{cpuPath, allocationsPath, blockingPath}, writeBlockingProfile(ctx, tracePath, blockingPath)
+}
+
+// busiest waits for a while, and returns the member that has used the most CPU time meanwhile.
+func (c *cluster) busiest(wait time.Duration) (int, error) {
+	before := make([]time.Duration, len(c.servers))
+	for i, s := range c.servers {
+		var err error
+		if before[i], err = s.cpu(); err != nil {
+			return 0, err
+		}
+	}
+	time.Sleep(wait)
+	var used []time.Duration
+	for i, s := range c.servers {
+		after, err := s.cpu()
+		if err != nil {
+			return 0, err
+		}
+		used = append(used, after-before[i])
+	}
+	return slices.Index(used, slices.Max(used)), nil
 }
 
 // download saves the response body of a URL to a file.

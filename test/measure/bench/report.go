@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // report holds all results of a run.
@@ -12,6 +13,7 @@ type report struct {
 	machine  string
 	versions []string
 	plan     plan
+	delay    time.Duration
 	rows     []row
 	kills    []failoverResult
 	large    []largeResult
@@ -37,20 +39,14 @@ func medianOf[T cmp.Ordered](s *series, extract func(measurement) T) T {
 	return median(values)
 }
 
-// spread returns the lowest and highest throughput, as fractions of the median.
-func (s *series) spread() (lowest, highest float64) {
-	values := s.values(measurement.throughput)
-	mid := median(values)
-	return slices.Min(values) / mid, slices.Max(values) / mid
-}
-
 func (r report) heading() string {
 	rounds := fmt.Sprint(r.plan.rounds)
 	if r.plan.maxRounds > r.plan.rounds {
 		rounds += fmt.Sprintf(", and up to %d where they disagree", r.plan.maxRounds)
 	}
-	return fmt.Sprintf("%s on %s.\nRounds: %s. Values are medians, with the lowest and highest round in parentheses.\n",
-		strings.Join(r.versions, " and "), r.machine, rounds)
+	return fmt.Sprintf("%s on %s.\nRounds: %s. Values are medians, with the lowest and highest round in parentheses.\n"+
+		"A ratio with a CPU ratio beside it comes from all turns of all rounds. Distant members are %v apart in each direction.\n",
+		strings.Join(r.versions, " and "), r.machine, rounds, r.delay)
 }
 
 // String formats the results as Markdown.
@@ -64,23 +60,6 @@ func (r report) String() string {
 	writeFailovers(&b, r.kills)
 	writeLarge(&b, r.large)
 	return b.String()
-}
-
-// writeSeries adds the table of one workload.
-func (r result) writeSeries(b *strings.Builder) {
-	fmt.Fprintf(b, "\n## %s: %s\n\n| system | ops/s | least, most | p50 us | p99 us | p99.9 us | CPU s/1,000 | MiB | failed |\n|---|---:|---|---:|---:|---:|---:|---:|---:|\n",
-		r.ID, r.Title)
-	for i := range r.Series {
-		s := &r.Series[i]
-		lowest, highest := s.spread()
-		fmt.Fprintf(b, "| %s | %.0f | %.2f, %.2f | %d | %d | %d | %.3f | %d | %d |\n", s.System,
-			medianOf(s, measurement.throughput), lowest, highest,
-			medianOf(s, func(m measurement) int64 { return m.P50 }),
-			medianOf(s, func(m measurement) int64 { return m.P99 }),
-			medianOf(s, func(m measurement) int64 { return m.P999 }),
-			medianOf(s, measurement.cpuPerThousand),
-			medianOf(s, func(m measurement) int64 { return m.Resident >> 20 }), s.failed())
-	}
 }
 
 // writeFailovers adds the table of killed leaders.

@@ -41,18 +41,19 @@ func TestTargetsCompareMediansWithTheBetterMode(t *testing.T) {
 			t.Errorf("the table lacks %q:\n%s", text, got)
 		}
 	}
-	want("| 6,000/s (5–7,000) | shared: 2,000/s | 3.00× ± 101 % | ≥ 1× | yes |")
-	want("| 200 MiB | etcd: 100 MiB | 2.00× | none | - |")
+	want("| 6,000/s (5–7,000) | shared: 2,000/s | 3.00× ± 101 % |  | ≥ 1.2× | yes |")
+	want("| 200 MiB | etcd: 100 MiB | 2.00× |  | none | - |")
 	selected[0].targets = append(minThroughputRatio(1.1), target{metric: memory, bound: 1})
-	want("| 200 MiB | etcd: 100 MiB | 2.00× | ≤ 1× | **no** |")
+	want("| 200 MiB | etcd: 100 MiB | 2.00× |  | ≤ 1× | **no** |")
 	r.Series[0].Rounds[1].Failed = 2
-	want("| 3.00× ± 101 % | ≥ 1.1× | **no**, 2 failed in Conclave |")
+	want("| 3.00× ± 101 % |  | ≥ 1.1× | **no**, 2 failed in Conclave |")
 }
 
 func TestACountMustBeExact(t *testing.T) {
 	before := metrics{"\nx 3\n", "\nx 5\n"}
 	for page, want := range map[string]bool{"\nx 6\n": true, "\nx 7\n": false, "\nx 5\n": false, "\nxy 6\n": false} {
-		r := row{target: target{metric: renders, bound: 1}, value: metrics{before[0], page}.maxIncrease("x", before)}
+		r := row{target: target{metric: renders, bound: 1}}
+		r.value = metrics{before[0], page}.maxIncrease("x", before)
 		if r.met() != want {
 			t.Errorf("%q: the count is %v and met is %v", page, r.value, r.met())
 		}
@@ -65,15 +66,15 @@ func TestFleetTargets(t *testing.T) {
 		m    measurement
 		want string
 	}{
-		{"F1", measurement{Idle: 50 << 20, Resident: 71 << 20, Readers: 1024}, "| 21 KiB | none | - |"},
-		{"F2", measurement{Readers: 11_999}, "| 11,999 | none | - |"},
+		{"F1", measurement{Idle: 50 << 20, Resident: 71 << 20, Readers: 1024}, "| 21 KiB |  | none | - |"},
+		{"F2", measurement{Readers: 11_999}, "| 11,999 |  | none | - |"},
 		{"I2", measurement{CPU: 15 * time.Second, Took: 100 * time.Second, Readers: 5000}, "| 150 m | : 150 m |"},
-		{"I2", measurement{CPU: 15 * time.Second, Took: 100 * time.Second, Readers: 5000}, "| 30 m | ≤ 30 m | yes |"},
-		{"I2", measurement{CPU: 31 * time.Second, Took: 200 * time.Second, Readers: 5000}, "| 31 m | ≤ 30 m | **no** |"},
-		{"F4", measurement{}, "| elections meanwhile | 0 |  | 0 | 0 | yes |"},
-		{"F4", measurement{DialsPerReader: 1.204}, "| dials per reader | 1.20 |  | 1.20 | ≤ 1.20 | yes |"},
-		{"F4", measurement{DialsPerReader: 1.21}, "| 1.21 | ≤ 1.20 | **no** |"},
-		{"F4", measurement{Elections: 1}, "| 1 | 0 | **no** |"},
+		{"I2", measurement{CPU: 15 * time.Second, Took: 100 * time.Second, Readers: 5000}, "| 30 m |  | ≤ 30 m | yes |"},
+		{"I2", measurement{CPU: 31 * time.Second, Took: 200 * time.Second, Readers: 5000}, "| 31 m |  | ≤ 30 m | **no** |"},
+		{"F4", measurement{}, "| elections meanwhile | 0 |  | 0 |  | 0 | yes |"},
+		{"F4", measurement{DialsPerReader: 1.204}, "| dials per reader | 1.20 |  | 1.20 |  | ≤ 1.20 | yes |"},
+		{"F4", measurement{DialsPerReader: 1.21}, "| 1.21 |  | ≤ 1.20 | **no** |"},
+		{"F4", measurement{Elections: 1}, "| 1 |  | 0 | **no** |"},
 	} {
 		selected, err := selectBenchmarks([]string{c.id})
 		if err != nil {
@@ -99,8 +100,8 @@ func TestAWorkloadIsSkippedWithoutItsBaseline(t *testing.T) {
 		nginx:   missing,
 	}.measure(t.Context())
 	for _, want := range []string{
-		"| Consul is not installed | skipped | none | - |",
-		"| nginx is not installed | skipped | none | - |",
+		"| Consul is not installed | skipped |  | none | - |",
+		"| nginx is not installed | skipped |  | none | - |",
 	} {
 		if err != nil || strings.Count(rep.String(), want) != 1 {
 			t.Errorf("got %v, want no error and the row %q in:\n%s", err, want, rep)
@@ -222,7 +223,7 @@ func TestSaveReplacesOnlyTheMarkedText(t *testing.T) {
 	}
 	raw, err := os.ReadFile(path)
 	if page := string(raw); err != nil || !strings.HasPrefix(page, before) || !strings.HasSuffix(page, after) ||
-		strings.Count(page, "| 9/s | one value: 10/s | 0.90× |\n") != 1 {
+		strings.Count(page, "| 9/s | one value: 10/s | 0.90× |  |\n") != 1 {
 		t.Errorf("got %v and:\n%s", err, page)
 	}
 }

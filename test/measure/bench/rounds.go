@@ -1,9 +1,6 @@
 package main
 
-import (
-	"math"
-	"time"
-)
+import "time"
 
 const (
 	// maxMargin is the largest margin of error at which a ratio needs no further rounds. For example, 2.0 ± 0.2
@@ -13,9 +10,9 @@ const (
 	extraRoundsTimeout = 2 * time.Minute
 )
 
-// wantsRound reports whether a benchmark should be measured once more. r holds the rounds so far, and took is
-// their total time. Beyond p.rounds, rounds are added while the ratio of Conclave's result to the baseline's is
-// too noisy.
+// wantsRound reports whether a benchmark without turns should be measured once more. r holds the rounds so far, and
+// took is their total time. Beyond p.rounds, rounds are added while the ratio of Conclave's result to the baseline's
+// is too noisy.
 func (p plan) wantsRound(bench benchmark, r result, took time.Duration) bool {
 	done := len(r.Series[0].Rounds)
 	switch {
@@ -35,25 +32,4 @@ func (p plan) wantsRound(bench benchmark, r result, took time.Duration) bool {
 		}
 	}
 	return false
-}
-
-// marginOf returns two standard errors of the ratio of two series, as a share of that ratio.
-func marginOf(ours, theirs []float64) float64 {
-	return 2 * math.Hypot(relativeError(ours), relativeError(theirs))
-}
-
-// relativeError returns the standard error of the values' mean, as a share of it. It is 0 for one value.
-func relativeError(values []float64) float64 {
-	if len(values) < 2 {
-		return 0
-	}
-	count := float64(len(values))
-	var mean, variance float64
-	for _, value := range values {
-		mean += value / count
-	}
-	for _, value := range values {
-		variance += (value - mean) * (value - mean) / (count - 1)
-	}
-	return math.Sqrt(variance/count) / mean
 }

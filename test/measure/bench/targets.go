@@ -9,7 +9,7 @@ import (
 )
 
 // metric extracts one number from a measurement, and defines how it is compared with a bound. Unless isCount or
-// absolute is set, the bound applies to a ratio: Conclave's median divided by the baseline's.
+// absolute is set, the bound applies to a ratio: Conclave's value divided by the baseline's.
 type metric struct {
 	extract func(measurement) float64
 	unit    string
@@ -17,6 +17,8 @@ type metric struct {
 	decimals int
 	// higherIsBetter is set if more is better.
 	higherIsBetter bool
+	// perOperation is set for a rate or a cost of operations, which can be compared turn by turn.
+	perOperation bool
 	// isCount is set for a number of events. Its highest value in any round must equal the bound.
 	isCount bool
 	// absolute is set if the bound applies to Conclave's median itself, as in "at most 30 millicores".
@@ -32,7 +34,7 @@ type metric struct {
 // readers connect, and Restarted their memory after a restart. Last is the time until the last waiting reader
 // has its reply.
 var (
-	throughput = metric{extract: measurement.throughput, unit: "/s", higherIsBetter: true}
+	throughput = metric{extract: measurement.throughput, unit: "/s", higherIsBetter: true, perOperation: true}
 	memory     = metric{
 		extract: func(m measurement) float64 { return float64(m.Resident) / (1 << 20) },
 		unit:    " MiB",
@@ -46,7 +48,6 @@ var (
 	renders         = metric{extract: func(m measurement) float64 { return m.Renders }, isCount: true}
 	compressions    = metric{extract: func(m measurement) float64 { return m.Compressions }, isCount: true}
 	elections       = metric{extract: func(m measurement) float64 { return m.Elections }, isCount: true}
-	cpuPerRead      = metric{extract: func(m measurement) float64 { return m.cpuPerThousand() * 1e6 }, unit: " ns"}
 	idleCPU         = metric{extract: measurement.millicoresPerMember, unit: " m"}
 	clusterCPU      = metric{extract: measurement.millicores, unit: " m"}
 	cpuPerReaders   = metric{extract: measurement.millicoresPerThousandReaders, unit: " m", absolute: true}
@@ -54,6 +55,11 @@ var (
 		extract:        func(m measurement) float64 { return float64(m.Readers) },
 		absolute:       true,
 		higherIsBetter: true,
+	}
+	cpuPerOperation = metric{
+		extract:      func(m measurement) float64 { return m.cpuPerThousand() * 1e6 },
+		unit:         " ns",
+		perOperation: true,
 	}
 	dialsPerReader = metric{
 		extract:  func(m measurement) float64 { return m.DialsPerReader },
@@ -87,67 +93,84 @@ type row struct {
 	target
 	// ours and theirs are the formatted values of Conclave and the baseline, with their spread.
 	ours, theirs string
-	// value is the ratio, median or count, or NaN if it wasn't measured.
-	value float64
-	// margin is the ratio's relative margin of error.
-	margin float64
+	// ratio's value is the ratio, median or count, or NaN if it wasn't measured.
+	ratio
+	// cpu is the ratio of the servers' CPU time for an operation, if the row's own ratio is paired.
+	cpu ratio
 	// failures names the systems with failed operations.
 	failures []string
 	// skipped is set if the baseline's program is missing.
 	skipped bool
 }
 
-// rows compares a benchmark's result with each of its targets. A result without series gives unmeasured rows.
+// rows compares a benchmark's result with each of its targets. Each further build adds a row without a bound. A result
+// without series gives unmeasured rows.
 func (bench benchmark) rows(r result) (rows []row) {
 	for _, goal := range bench.targets {
 		goal.id = cmp.Or(goal.id, bench.id)
 		goal.title = cmp.Or(goal.title, bench.title)
-		one := row{target: goal, value: math.NaN()}
-		if len(r.Series) > 0 {
-			one.fill(r.Series)
+		if len(r.Series) == 0 {
+			rows = append(rows, row{target: goal, ratio: ratio{value: math.NaN()}})
+			continue
 		}
-		rows = append(rows, one)
+		ours, others := r.Series[0], r.Series[1:]
+		baselines := slices.DeleteFunc(slices.Clone(others), func(s series) bool { return s.IsBuild })
+		rows = append(rows, newRow(goal, ours, baselines))
+		for _, build := range others {
+			if build.IsBuild && !goal.metric.isCount {
+				against := goal
+				against.bound = 0
+				against.metric.absolute = false
+				against.metric.ownBaseline = nil
+				rows = append(rows, newRow(against, ours, []series{build}))
+			}
+		}
 	}
 	return rows
 }
 
-// fill sets the row's values. A series holds one system's measurements, one for each round, and all[0] is
-// Conclave's series.
-func (r *row) fill(all []series) {
-	for _, s := range all {
+// newRow compares Conclave's series with the best of the baselines, such as the faster of two etcd setups.
+func newRow(goal target, ours series, baselines []series) row {
+	r := row{target: goal}
+	for _, s := range append([]series{ours}, baselines...) {
 		if failed := s.failed(); failed > 0 {
 			r.failures = append(r.failures, fmt.Sprintf("%d failed in %s", failed, s.System))
 		}
 	}
-	ours := all[0].values(r.metric.extract)
-	r.ours = r.metric.withSpread(ours)
-	if r.metric.isCount {
-		r.value = slices.Max(ours)
-		return
+	m := goal.metric
+	values := ours.values(m.extract)
+	r.ours = m.withSpread(values)
+	switch {
+	case m.isCount:
+		r.value = slices.Max(values)
+	case m.absolute:
+		r.value = m.round(median(values)) // as the table shows it
+	case m.ownBaseline != nil:
+		theirs := ours.values(m.ownBaseline)
+		r.theirs = m.ownBaselineName + ": " + m.withSpread(theirs)
+		r.ratio = ratioOfMedians(values, theirs)
+	case len(baselines) == 0:
+		// The bound is one of a ratio, so the value is only reported.
+		r.metric.absolute, r.bound = true, 0
+		r.value = median(values)
+	default:
+		best := m.best(baselines)
+		r.theirs = best.System + ": " + m.withSpread(best.values(m.extract))
+		r.ratio = m.ratioOf(&ours, &best)
+		if r.isPaired {
+			r.cpu = cpuPerOperation.ratioOf(&ours, &best)
+		}
 	}
-	if r.metric.absolute {
-		r.value = r.metric.round(median(ours)) // as the table shows it
-		return
-	}
-	baselineName, theirs := r.metric.baseline(all)
-	r.theirs = baselineName + ": " + r.metric.withSpread(theirs)
-	r.value = median(ours) / median(theirs)
-	r.margin = marginOf(ours, theirs)
+	return r
 }
 
-// baseline returns the label and the values to compare Conclave's series, all[0], with. Unless the metric has its own
-// baseline, it picks the other system with the best median, such as the faster of two etcd setups.
-func (m metric) baseline(all []series) (name string, values []float64) {
-	if m.ownBaseline != nil {
-		return m.ownBaselineName, all[0].values(m.ownBaseline)
-	}
-	others := all[1:]
+// best returns the series with the best median.
+func (m metric) best(all []series) series {
 	byMedian := func(a, b series) int { return cmp.Compare(medianOf(&a, m.extract), medianOf(&b, m.extract)) }
-	best := slices.MinFunc(others, byMedian)
 	if m.higherIsBetter {
-		best = slices.MaxFunc(others, byMedian)
+		return slices.MaxFunc(all, byMedian)
 	}
-	return best.System, best.values(m.extract)
+	return slices.MinFunc(all, byMedian)
 }
 
 // unbounded reports whether the row has no target, and is only reported.
@@ -182,12 +205,8 @@ func (r row) texts() (value, goal string) {
 		value = r.metric.format(r.value) + r.metric.unit
 		goal = sign + r.metric.format(r.bound) + r.metric.unit
 	default:
-		value = fmt.Sprintf("%.2f×", r.value)
+		value = r.format()
 		goal = fmt.Sprintf("%s%g×", sign, r.bound)
-	}
-	// Show the margin of error only if it is wider than the rounds aim for.
-	if r.margin > maxMargin {
-		value += fmt.Sprintf(" ± %.0f %%", 100*r.margin)
 	}
 	if r.unbounded() {
 		goal = "none"
@@ -201,15 +220,24 @@ func (r row) texts() (value, goal string) {
 	return value, goal
 }
 
+// cpuText formats the ratio of CPU time, if the row has one.
+func (r row) cpuText() string {
+	if !r.isPaired {
+		return ""
+	}
+	return r.cpu.format()
+}
+
 // writeTargets writes a Markdown table of the results, the targets, and whether each target was met.
 func writeTargets(b *strings.Builder, rows []row) {
 	if len(rows) == 0 {
 		return
 	}
-	b.WriteString("\n| # | Workload | Conclave | Baseline | Result | Target | Met |\n|---|---|---:|---:|---:|---:|---|\n")
+	b.WriteString("\n| # | Workload | Conclave | Baseline | Result | CPU | Target | Met |\n|---|---|---:|---:|---:|---:|---:|---|\n")
 	for _, r := range rows {
 		value, goal := r.texts()
-		fmt.Fprintf(b, "| %s | %s | %s | %s | %s | %s | %s |\n", r.id, r.title, r.ours, r.theirs, value, goal, r.verdict())
+		fmt.Fprintf(b, "| %s | %s | %s | %s | %s | %s | %s | %s |\n",
+			r.id, r.title, r.ours, r.theirs, value, r.cpuText(), goal, r.verdict())
 	}
 }
 
@@ -233,15 +261,15 @@ func (r row) withFailures(cell string) string {
 
 // writeResults writes the table for the manual, which omits the targets.
 func writeResults(b *strings.Builder, rows []row) {
-	b.WriteString("\n| # | Workload | Conclave | Baseline | Ratio |\n|---|---|---:|---:|---:|\n")
+	b.WriteString("\n| # | Workload | Conclave | Baseline | Ratio | CPU |\n|---|---|---:|---:|---:|---:|\n")
 	for _, r := range rows {
-		ratio, _ := r.texts()
+		value, _ := r.texts()
 		// A measured row without a baseline is a count or an absolute value, and has no ratio.
 		if r.ours != "" && r.theirs == "" {
-			ratio = ""
+			value = ""
 		}
-		fmt.Fprintf(b, "| %s | %s | %s | %s | %s |\n",
-			r.id, r.title, r.ours, r.theirs, r.withFailures(ratio))
+		fmt.Fprintf(b, "| %s | %s | %s | %s | %s | %s |\n",
+			r.id, r.title, r.ours, r.theirs, r.withFailures(value), r.cpuText())
 	}
 }
 

@@ -132,9 +132,6 @@ func (l watchLoad) run(ctx context.Context, d deployment, p plan) (m measurement
 	before, errBefore := d.processes().cpu()
 	began := time.Now()
 	received.since.Store(int64(began.Sub(watchStart)))
-	if p.onWarm != nil {
-		p.onWarm()
-	}
 	writes, err := l.write(ctx, writer, p.duration)
 	if err != nil {
 		return m, err

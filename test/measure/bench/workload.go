@@ -68,25 +68,19 @@ func mixed(reads float64) func([]byte, int) operation {
 	}
 }
 
-// run fills the store with keyCount keys, and then measures the load.
-func (w workload) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
+// prepare fills the store with keyCount keys, and connects the clients.
+func (w workload) prepare(ctx context.Context, d deployment) (turnFunc, error) {
 	if err := fill(ctx, d, 0, keyCount, valueOfSize(256)); err != nil {
-		return m, err
+		return nil, err
 	}
 	member, err := w.connectTo.member(ctx, d)
 	if err != nil {
-		return m, err
+		return nil, err
 	}
-	clients, err := connectAll(d, w.clients, member)
+	clients, err := connectForTurns(ctx, d, w.clients, member)
 	if err != nil {
-		return m, err
+		return nil, err
 	}
-	defer closeAll(clients)
-	return load{
-		clients:  clients,
-		do:       w.do(valueOfSize(w.size), keyCount),
-		warmUp:   p.warmUp,
-		duration: p.duration,
-		onWarm:   p.onWarm,
-	}.run(ctx, d)
+	roundTrip := 2 * d.processes().delay
+	return workers{clients: clients, do: w.do(valueOfSize(w.size), keyCount), stagger: roundTrip}.turnFunc(), nil
 }

@@ -110,7 +110,8 @@ prepare_release_rows() {
 	go -C test/harness/s3/server mod download
 	if is_selected "compare with Reloader"; then load_reloader; fi
 
-	for row in "upgrade from" "go back to" "upgrade open clusters from" "pace an upgrade from" "downgrade to"; do
+	for row in "upgrade from" "go back to" "upgrade open clusters from" "upgrade rules from" \
+		"pace an upgrade from" "downgrade to"; do
 		if is_selected "$row the last release"; then
 			load_release
 			break

@@ -51,6 +51,13 @@ func sharedCluster(fields string, teams ...*tenant) string {
 		"spec: {configFrom: {namespaces: [" + strings.Join(names, ", ") + "]}, " + fields + "}"
 }
 
+// loseCluster deletes the cluster and its members' volumes.
+func (p *fixture) loseCluster() {
+	p.t.Helper()
+	p.ctl("delete", "raftcluster", sampleCluster)
+	p.ctl("delete", "pvc", "--selector", v1.LabelCluster+"="+sampleCluster)
+}
+
 // manageTeams adds a team, removes one, rebuilds the cluster, and restores a backup from before all that.
 func (s *suite) manageTeams(t *testing.T) {
 	s.loadReaders(t)
@@ -89,10 +96,6 @@ func (s *suite) manageTeams(t *testing.T) {
 			team.ctl("wait", "--for=condition=Ready", "--timeout=100s", "configchannel/live")
 		}
 	}
-	lose := func() {
-		p.ctl("delete", "raftcluster", sampleCluster)
-		p.ctl("delete", "pvc", "--selector", v1.LabelCluster+"="+sampleCluster)
-	}
 
 	step("at-first", "", a, b, removed)
 	a.startReaders()
@@ -108,12 +111,12 @@ func (s *suite) manageTeams(t *testing.T) {
 	p.expect(0, removed.token(), "GET "+removed.keyPath(), "", "403")
 	awaitReaders("after-removing")
 
-	lose()
+	p.loseCluster()
 	step("after-rebuilding", "", a, b, added)
 	p.expect(0, removed.token(), "GET "+removed.keyPath(), "", "403")
 	awaitReaders("after-rebuilding")
 
-	lose()
+	p.loseCluster()
 	step("after-restoring", "bootstrap: {restore: {from: {claimName: backups}}}", a, b, added)
 	awaitReaders("after-restoring")
 	p.expect(0, removed.token(), "GET "+removed.keyPath(), "", "403")

@@ -32,6 +32,8 @@ var upgradeRows = []row{{
 	name: "upgrade open clusters from the last release", tier: tier.Release, needs: aWriter | nodeControl,
 	run:      (*suite).upgradeOpenClusters,
 	expected: "They stay open, say so, and can go back, also with a pinned image. No read, write or delivery fails.",
+}, {
+	name: "upgrade rules from the last release", tier: tier.Release, needs: nodeControl, run: (*suite).upgradeAccessRules,
 }}
 
 // runnerPod runs a program under the agent of a release. The program prints a line at each start.

@@ -108,6 +108,27 @@ func TestSyncKeepsManualRulesBesideEndedOnes(t *testing.T) {
 	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, "doesn't declare the rules of pay, shop")
 }
 
+// The operator dies after it has removed the declared rule, so its status still lists the namespace as managed.
+func TestSyncRetryKeepsManualRules(t *testing.T) {
+	f := newStoreFixture(t)
+	for _, spec := range []string{enforcedSpec(), enforcedSpec("shop"), onlyMode} {
+		f.commit(enforcedSpec("shop, " + readRules("ann")))
+		f.addByHand("shop", "eve")
+		f.edit(spec)
+		f.afterWrite = func() { f.kill() }
+		f.poll()
+		f.afterWrite = nil
+		f.expectServed("ann", "shop", false)
+		f.expectText("managedNamespaces after the kill", f.resource().Status.Access.ManagedNamespaces, "[shop]")
+
+		f.addByHand("shop", "ann")
+		f.commit(enforcedSpec())
+		const manual = "[{[user:eve] [read] []} {[user:ann] [read] []}]"
+		f.expectText("the rules after {"+spec+"}", f.document("shop").Rules, manual)
+		f.expectReason(v1.ConditionReady, v1.ReasonAllGood, "doesn't declare the rules of shop")
+	}
+}
+
 // The store and the status are as 0.13.0 leaves them: no rule has a mark.
 func TestSyncAfterAnUpgradeEndsOnlyADroppedEntry(t *testing.T) {
 	f := newStoreFixture(t)

@@ -26,7 +26,9 @@ type SyncRequest struct {
 	StoreRules *[]v1.AccessRule
 	// Namespaces is spec.store.namespaces.
 	Namespaces []v1.StoreNamespace
-	// Dropped names the namespaces that the status records as managed, and whose entry the list has lost.
+	// Managed names the namespaces that the status records as managed.
+	Managed []string
+	// Dropped names the managed namespaces whose entry the list has lost.
 	Dropped []string
 	// MarkedDocuments is the leader's count of the access documents with declared rules.
 	MarkedDocuments int
@@ -188,6 +190,7 @@ func DueSync(o *Observed, plan Plan) (request SyncRequest, due bool) {
 		Leader:          leader.Name,
 		StoreRules:      accessSpec(o).Rules,
 		Namespaces:      declaredNamespaces(o),
+		Managed:         recordedAccess(o).ManagedNamespaces,
 		Dropped:         droppedNamespaces(o),
 		MarkedDocuments: leader.Access.MarkedDocuments,
 		SyncVersion: SyncVersion{

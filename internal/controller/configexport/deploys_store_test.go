@@ -225,6 +225,8 @@ func (s deploySource) read(_ context.Context, release string) (content, error) {
 
 func (s deploySource) readLiveKeys(context.Context) (content, error) { return s.contentOf(s.keys), nil }
 
+func (s deploySource) readChannel(context.Context) store.Channel { return *s.describeChannel() }
+
 func (s deploySource) lastRollout(context.Context) store.Rollout {
 	return *cmp.Or(s.describeChannel().Rollout, new(store.Rollout))
 }

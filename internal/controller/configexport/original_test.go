@@ -31,6 +31,8 @@ func filesOfMode(mode string) files {
 	return files{"mode": mode}
 }
 
+func (s *fixture) readChannel(context.Context) store.Channel { return store.Channel{Stable: s.stable} }
+
 func (s *fixture) lastRollout(context.Context) store.Rollout {
 	return store.Rollout{ID: s.id, State: store.RolloutState(s.result), Release: s.keys, Reason: "a check failed"}
 }
@@ -47,6 +49,8 @@ type copyFixture struct {
 	withholdsCandidate bool
 	// isRevert is set if the channel takes the candidate for a recent release.
 	isRevert bool
+	// approvers are the channel's approvers in the store.
+	approvers []string
 	// awaitsApproval is set if no reader may get the running rollout's candidate yet.
 	awaitsApproval bool
 	// history lists each new content that the operator has written to the copy.
@@ -92,6 +96,15 @@ func (f *copyFixture) report(ctx context.Context, v store.Verdict) (*store.Docum
 		reply.ETag, reply.Release, reply.Candidate = f.stable, f.stable, false
 	}
 	return reply, err
+}
+
+func (f *copyFixture) readChannel(ctx context.Context) store.Channel {
+	channel := f.fixture.readChannel(ctx)
+	channel.Policy.Approvers = f.approvers
+	if f.hasNoRelease {
+		channel.Stable = ""
+	}
+	return channel
 }
 
 func (f *copyFixture) lastRollout(ctx context.Context) store.Rollout {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"time"
 
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -13,6 +13,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
+
+// approversTimeout limits how long a store that doesn't respond delays a seed. It is each export's share of
+// reconcileTimeout, less the time for the seed itself.
+const approversTimeout = 4 * time.Second
 
 // chooseSeed returns the original's content, unless that is a change that the channel's approvers must approve. It
 // then returns the content that the export last delivered, and the change follows by its rollout. Waiting for the
@@ -75,13 +79,25 @@ func (l *storeLink) chooseFirstSeed(ctx context.Context, o *observed) (files, er
 		o.export.Spec.Source.Channel, o.export.Spec.CopyOf)
 }
 
-// readChannelRollout returns status.rollout of the export's ConfigChannel, or the zero value. It doesn't ask the
-// store, because a seed without approvers must work in an outage.
+// readChannelRollout returns status.rollout of the export's ConfigChannel, which is also known in an outage.
+//
+// Without that status, it fills in Guarded and Stable from the store, because a reinstalled chart's channel may already
+// have approvers. If the store doesn't respond either, the result is the zero value: a first install looks the same,
+// and its pods must start without the store.
 func (r *reconciler) readChannelRollout(ctx context.Context, o *observed) (v1.ChannelRollout, error) {
 	key := client.ObjectKey{Namespace: o.export.Namespace, Name: o.export.Spec.Source.Channel}
 	var channel v1.ConfigChannel
 	if err := r.driver.Untracked().Get(ctx, key, &channel); client.IgnoreNotFound(err) != nil {
 		return v1.ChannelRollout{}, fmt.Errorf("read ConfigChannel %s: %w", key.Name, err)
 	}
-	return ptr.Deref(channel.Status.Rollout, v1.ChannelRollout{}), nil
+	if channel.Status.Rollout != nil {
+		return *channel.Status.Rollout, nil
+	}
+	if o.storeErr != nil {
+		return v1.ChannelRollout{}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, approversTimeout)
+	defer cancel()
+	stored := r.link(o).source.readChannel(ctx)
+	return v1.ChannelRollout{Guarded: len(stored.Policy.Approvers) > 0, Stable: stored.Stable}, nil
 }

@@ -164,3 +164,26 @@ func TestFirstSeedNeedsNoApproval(t *testing.T) {
 		})
 	}
 }
+
+// A reinstalled chart's ConfigChannel has no status at first, and may even arrive after the export.
+func TestFirstSeedAsksStoreForApprovers(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare func(*copyFixture)
+		want    string
+	}{
+		"with approvers":              {func(*copyFixture) {}, "good"},
+		"without the ConfigChannel":   {func(f *copyFixture) { delete(f.objects, "ConfigChannel/live") }, "good"},
+		"without approvers":           {func(f *copyFixture) { f.approvers = nil }, "added"},
+		"without a release":           {func(f *copyFixture) { f.hasNoRelease = true }, "added"},
+		"in a first install's outage": {func(f *copyFixture) { f.approvers, f.storeErr = nil, errStoreDown }, "added"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newAddedFixture(t, "a", "good")
+			f.objects["ConfigChannel/live"].(*v1.ConfigChannel).Status.Rollout = nil
+			f.approvers = []string{"token:reviewer"}
+			c.prepare(f)
+			f.advance(bake)
+			f.expectCopy("web-a", c.want)
+		})
+	}
+}

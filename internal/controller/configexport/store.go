@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"k8s.io/utils/ptr"
+
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
@@ -18,6 +20,8 @@ type source interface {
 	// report sends the export's verdict on its pods' health to the channel, and returns the document that the
 	// channel assigns to the export.
 	report(ctx context.Context, v store.Verdict) (*store.Document, error)
+	// readChannel returns the export's channel, or the zero value if it is missing or can't be read.
+	readChannel(ctx context.Context) store.Channel
 	// lastRollout returns the channel's running or last rollout, or the zero value if that is unknown.
 	lastRollout(ctx context.Context) store.Rollout
 }
@@ -97,10 +101,14 @@ func (s *storeSource) report(ctx context.Context, v store.Verdict) (*store.Docum
 	return reply, err
 }
 
-func (s *storeSource) lastRollout(ctx context.Context) store.Rollout {
+func (s *storeSource) readChannel(ctx context.Context) store.Channel {
 	channel, err := s.store.Channel(ctx, s.store.Namespace, s.spec.Source.Channel, store.ChannelOptions{})
-	if err != nil || channel.Rollout == nil {
-		return store.Rollout{}
+	if err != nil {
+		return store.Channel{}
 	}
-	return *channel.Rollout
+	return *channel
+}
+
+func (s *storeSource) lastRollout(ctx context.Context) store.Rollout {
+	return ptr.Deref(s.readChannel(ctx).Rollout, store.Rollout{})
 }

@@ -1,4 +1,4 @@
-# Functions that deploy.sh and publish.sh share, and their temporary folder.
+# The functions of deploy.sh and publish.sh, and their temporary folder.
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -29,4 +29,18 @@ need_registry() {
 push_image() {
 	make --silent --no-print-directory image-push IMAGE="$IMAGE" VERSION="$VERSION" DIGEST_FILE="$work/digest"
 	digest=$(cat "$work/digest")
+}
+
+# push_chart pushes the chart into the folder $charts with $helm, and sets the variable chart_digest. This chart names
+# the image by $digest, so its signature covers what runs. The chart in dist/ names only the tag, because it also serves
+# the image's archive.
+push_chart() {
+	DIST=$work DIGEST=$digest HELM=$helm tools/dist.sh chart
+	# With this flag, Helm uses only HTTP. The other tools try both schemes on loopback.
+	if [ "${PLAIN_HTTP:-}" = 1 ]; then
+		set -- --plain-http
+	fi
+	pushed=$("$helm" push "$@" "$work/conclave-${VERSION#v}.tgz" "oci://$charts" 2>&1) || fail "$pushed"
+	chart_digest=$(echo "$pushed" | sed -n 's/^Digest: //p')
+	[ -n "$chart_digest" ] || fail "helm push printed no digest, so the chart can't be signed: $pushed"
 }

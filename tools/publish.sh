@@ -45,19 +45,6 @@ attach_sboms() {
 	DIST=dist tools/dist.sh checksums
 }
 
-# push_chart pushes the chart, and sets the variable chart_digest. This chart names the image by its digest, so its
-# signature covers what runs. The chart in dist/ names only the tag, because it also serves the image's archive.
-push_chart() {
-	DIST=$work DIGEST=$digest HELM=$helm tools/dist.sh chart
-	# With this flag, Helm uses only HTTP. The other tools try both schemes on loopback.
-	if [ "${PLAIN_HTTP:-}" = 1 ]; then
-		set -- --plain-http
-	fi
-	pushed=$("$helm" push "$@" "$work/conclave-${VERSION#v}.tgz" "oci://$charts" 2>&1) || fail "$pushed"
-	chart_digest=$(echo "$pushed" | sed -n 's/^Digest: //p')
-	[ -n "$chart_digest" ] || fail "helm push printed no digest, so the chart can't be signed: $pushed"
-}
-
 need "$helm" cosign syft git ${GH_REPO:+gh}
 need_registry
 check_source

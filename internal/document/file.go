@@ -34,7 +34,7 @@ type FileOptions struct {
 	// Explain replaces the document with JSON that lists the key of each field, with that key's revision and last
 	// writer.
 	Explain bool
-	// OctalNumbers converts an unquoted 0755 of YAML to a number, as a schema reads it, instead of to a string.
+	// OctalNumbers converts an unquoted 0755 of YAML to a number, as a YAML reader does, instead of to a string.
 	OctalNumbers bool
 }
 
@@ -207,18 +207,16 @@ func (f *fileMerge) mergeAndEncode(sources []Part) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(sources) > 1 {
-		if err := f.validator.checkFile(sources[0].Key, root); err != nil {
-			return nil, err
-		}
-	}
 
 	format := f.options.Format
 	if format != Dotenv { // A dotenv result copies each value with its quotes, so its meaning can't change.
 		f.checkVariables(root)
 	}
-	if format == JSON || format == TOML {
-		f.convertAmbiguousScalars(root)
+	isConverted := (format == JSON || format == TOML) && f.convertAmbiguousScalars(root)
+	if len(sources) > 1 || isConverted {
+		if err := f.validator.checkFile(sources[0].Key, root); err != nil {
+			return nil, err
+		}
 	}
 	return f.write(root)
 }

@@ -23,8 +23,9 @@ const (
 )
 
 // convertAmbiguousScalars warns of YAML scalars whose type or value depends on the parser. A conversion to JSON or
-// TOML has to pick one interpretation. For a number such as 01234, that is a string with all its digits.
-func (f *fileMerge) convertAmbiguousScalars(n *tree.Node) {
+// TOML has to pick one interpretation. For a number such as 01234, that is a string with all its digits. It
+// reports whether it has made such a string.
+func (f *fileMerge) convertAmbiguousScalars(n *tree.Node) (isConverted bool) {
 	// Style 0 means that the scalar has no quotes and no tag.
 	isPlainYAML := n.From.Format == YAML && n.Style == 0
 	// A number's text is its normalized form: the spelling 0755 has the text 493.
@@ -34,10 +35,12 @@ func (f *fileMerge) convertAmbiguousScalars(n *tree.Node) {
 	}
 	if isPlainYAML && isRespelled && !f.options.OctalNumbers && yamlscalar.IsZeroPadded(n.Spelling) {
 		n.Kind, n.Text = tree.KindString, n.Spelling
+		isConverted = true
 	}
 	for child := range n.LiveChildren() {
-		f.convertAmbiguousScalars(child)
+		isConverted = f.convertAmbiguousScalars(child) || isConverted
 	}
+	return isConverted
 }
 
 // checkProfiles warns of likely mistakes with the active Spring profiles. addingFields are the fields that activate

@@ -129,7 +129,7 @@ func (m *keyMerge) decode(part Part) (value any, err error) {
 	}
 	// Run reserves the estimated memory while it calls the function.
 	err = m.workspace.Run(memoryToDecode(part.Value, valueSyntax), func() error {
-		value, err = decodePart(part, valueSyntax, plain.YAMLDecoder{}, new(warnings))
+		value, err = decodePart(part, valueSyntax, new(plain.YAMLDecoder), new(warnings))
 		return err
 	})
 	m.nodes += countNodes(value)

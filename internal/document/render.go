@@ -95,7 +95,7 @@ type Result struct {
 	// Warnings say where the document loses or changes meaning. Each is one line of
 	// ASCII that names a key and a remedy. There is at most one for each cause.
 	Warnings []string
-	// BreaksSchema is set if a merged value violates a schema. The first warning says where.
+	// BreaksSchema is set if a merged or converted value violates a schema. The first warning says where.
 	BreaksSchema bool
 }
 
@@ -225,29 +225,35 @@ func cutPrefix(entries []Part, prefix string, total *int) ([]namedPart, error) {
 }
 
 // nest builds nested objects from the entries, with one level for each segment of a name. It adds the number of
-// decoded nodes to *nodes.
-func (w *Workspace) nest(entries []namedPart, format Format, nodes *int, warns *warnings) (map[string]any, error) {
+// decoded nodes to *nodes. converted has the entries in which a number may have become text.
+func (w *Workspace) nest(
+	entries []namedPart, format Format, nodes *int, warns *warnings,
+) (root map[string]any, converted []namedPart, err error) {
 	tree := keyTree{root: map[string]any{}, keyOf: map[string]string{}, isFolder: map[string]bool{}}
 	for _, e := range entries {
 		var value any
+		decoder := plain.YAMLDecoder{KeepsZeros: format == JSON}
 		valueSyntax := textfile.SyntaxOf(e.MediaType)
 		segments := int64(1 + strings.Count(e.name, "/"))
 		size := memoryToDecode(e.Value, valueSyntax) + segments*(docmodel.ObjectBytes+docmodel.ItemBytes)
 		if err := w.Run(size, func() (err error) {
-			value, err = decodePart(e.Part, valueSyntax, plain.YAMLDecoder{KeepsZeros: format == JSON}, warns)
+			value, err = decodePart(e.Part, valueSyntax, &decoder, warns)
 			return err
 		}); err != nil {
-			return nil, err
+			return nil, nil, err
+		}
+		if decoder.KeepsZeros && decoder.AmbiguousLine != 0 {
+			converted = append(converted, e)
 		}
 		*nodes += countNodes(value)
 		if *nodes > maxRenderNodes {
-			return nil, docmodel.ErrRenderTooLarge
+			return nil, nil, docmodel.ErrRenderTooLarge
 		}
 		if err := tree.insert(e, value); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	return tree.root, nil
+	return tree.root, converted, nil
 }
 
 // keyTree is the result of nest while it is being built.
@@ -300,7 +306,7 @@ func bothLeafAndParent(leaf, below string) error {
 
 // decodePart returns an entry's value for embedding in a document: decoded JSON or YAML, a string, or an object
 // with base64 for binary data. d records what decoding YAML loses, such as the order of fields.
-func decodePart(e Part, valueSyntax textfile.Syntax, d plain.YAMLDecoder, warns *warnings) (any, error) {
+func decodePart(e Part, valueSyntax textfile.Syntax, d *plain.YAMLDecoder, warns *warnings) (any, error) {
 	switch valueSyntax {
 	case textfile.JSON, textfile.YAML:
 		decode := plain.DecodeJSON
@@ -308,7 +314,7 @@ func decodePart(e Part, valueSyntax textfile.Syntax, d plain.YAMLDecoder, warns 
 			decode = d.Stream
 		}
 		document, err := decode(e.Value)
-		warns.checkYAML(e.Key, &d)
+		warns.checkYAML(e.Key, d)
 		// The decoder has failed, because aliases expand too far. That is a matter of size, not of syntax.
 		if d.TextBytes > plain.MaxAliasedBytes {
 			return nil, fmt.Errorf("%w: %q: %s", ErrTooLarge, e.Key, err.Error())

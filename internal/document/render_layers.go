@@ -67,13 +67,13 @@ func (w *Workspace) renderNested(layers [][]namedPart, o RenderOptions, validato
 	var root any
 	var origins []layerCursor
 	nodes := 0
-	// overlaid maps each name that an overlay changes to the key whose schemas must accept the merged value.
+	// overlaid maps each name that an overlay or the conversion changes to the key whose schemas must accept the result.
 	overlaid := map[string]string{}
 	for i, parts := range layers {
 		if err := w.convertParts(parts); err != nil {
 			return nil, err
 		}
-		nested, err := w.nest(parts, o.Format, &nodes, validator.warnings)
+		nested, converted, err := w.nest(parts, o.Format, &nodes, validator.warnings)
 		if err != nil {
 			return nil, err
 		}
@@ -82,6 +82,12 @@ func (w *Workspace) renderNested(layers [][]namedPart, o RenderOptions, validato
 		}
 		if w.Schemas != nil {
 			validator.collectOverlaid(layers[:i], nested, overlaid)
+			for _, part := range converted {
+				// An overlay's own schema describes only that part, so it can't judge the merged value.
+				if _, isOverlay := lookUp(root, part.name); !isOverlay {
+					overlaid[part.name] = part.Key
+				}
+			}
 		}
 		if i == 0 {
 			root = nested

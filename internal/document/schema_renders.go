@@ -11,7 +11,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/internal/document/internal/plain"
 	"github.com/conclave-dev/conclave/internal/document/internal/tree"
+	"github.com/conclave-dev/conclave/internal/document/jsonpointer"
 	"github.com/conclave-dev/conclave/internal/document/textfile"
+	"github.com/conclave-dev/conclave/internal/document/yamlscalar"
 )
 
 // SchemasOf returns the schemas that cover a key.
@@ -22,7 +24,8 @@ const maxRenderValidationSteps = 2 * maxSchemaSteps
 
 // mergeValidator validates the values that a render merges from several layers. A layer is the keys under one
 // prefix: the overlay prod/db is merged into base/db, because both have the name db. The schemas of the key in
-// the earliest layer apply. A violation is a warning, not an error.
+// the earliest layer apply. It also validates a value in which a conversion has turned a number such as 0644 into
+// text. A violation is a warning, not an error.
 type mergeValidator struct {
 	workspace *Workspace
 	warnings  *warnings
@@ -44,7 +47,10 @@ func (v *mergeValidator) check(key string, merged any) error {
 		}
 		err := v.workspace.validateDecoded(s, merged, &v.steps)
 		if schemaErr, ok := errors.AsType[*SchemaError](err); ok {
-			v.warnOfViolation(key, schemaErr)
+			v.warnOfViolation(key, merged, schemaErr)
+			if v.workspace.OnViolations != nil {
+				v.workspace.OnViolations(key, merged, schemaErr.Violations)
+			}
 		} else if err != nil {
 			return err
 		}
@@ -52,22 +58,32 @@ func (v *mergeValidator) check(key string, merged any) error {
 	return nil
 }
 
-// warnOfViolation describes the render's first violation by its place in the value and the violated keyword. The keys
-// of later violations are only counted under that warning.
-func (v *mergeValidator) warnOfViolation(key string, schemaErr *SchemaError) {
+// warnOfViolation describes the render's first violation. The keys of later violations are only counted under that
+// warning.
+func (v *mergeValidator) warnOfViolation(key string, value any, schemaErr *SchemaError) {
 	if v.warnings.breaksSchema() {
 		v.warnings.add(key, (*v.warnings)[0].Cause)
 		return
 	}
-	violation := schemaErr.Violations[0].WithoutNames()
-	keyword := cmp.Or(lastSegment(violation.SchemaPointer), "schema")
-	cause := fmt.Sprintf("%s at %.100s (%.30s); correct the overlay, or set the field that it replaces to null",
-		warnSchema, strconv.QuoteToASCII(violation.InstancePointer), keyword)
 	// Warnings are sent in HTTP headers, which may omit the later ones. So this warning goes first.
-	*v.warnings = slices.Insert(*v.warnings, 0, Warning{Key: key, Cause: cause, lastKey: key})
+	warning := Warning{Key: key, Cause: DescribeRendered(value, schemaErr.Violations[0]), lastKey: key}
+	*v.warnings = slices.Insert(*v.warnings, 0, warning)
 }
 
-const warnSchema = "breaks its schema after the merge"
+// DescribeRendered describes a violation of a rendered value by its place, its keyword and a remedy. The text follows
+// the value's key. It quotes no value, and masks the field names that the schema doesn't mention.
+func DescribeRendered(value any, violation Violation) string {
+	step, remedy := "merge", "correct the overlay, or set the field that it replaces to null"
+	if text, _ := jsonpointer.ValueAt(value, violation.InstancePointer).(string); yamlscalar.IsZeroPadded(text) {
+		step, remedy = "conversion", "a number with a leading zero becomes text, so omit the zero, or write 0o for octal"
+	}
+	violation = violation.WithoutNames()
+	keyword := cmp.Or(lastSegment(violation.SchemaPointer), "schema")
+	return fmt.Sprintf("%s after the %s at %.100s (%.30s); %s",
+		warnSchema, step, strconv.QuoteToASCII(violation.InstancePointer), keyword, remedy)
+}
+
+const warnSchema = "breaks its schema"
 
 // breaksSchema reports whether check has already warned of a violation.
 func (w *warnings) breaksSchema() bool {
@@ -84,7 +100,7 @@ func (v *mergeValidator) checkPart(key string, merged Part) (err error) {
 	var value any
 	if err := v.workspace.Run(memoryToDecode(merged.Value, valueSyntax), func() error {
 		// A value that doesn't parse is validated as null.
-		value, _ = decodePart(merged, valueSyntax, plain.YAMLDecoder{}, new(warnings))
+		value, _ = decodePart(merged, valueSyntax, new(plain.YAMLDecoder), new(warnings))
 		return nil
 	}); err != nil {
 		return err

@@ -20,9 +20,11 @@ const unreservedBytes = 1 << 20
 // that Reserve grants. The zero value grants everything.
 type Workspace struct {
 	Reserve Reserve
-	// Schemas, if not nil, returns the schemas against which a render validates each merged value. It is called
-	// with the value's key in the earliest layer.
+	// Schemas, if not nil, returns the schemas against which a render validates each merged or converted value. It
+	// is called with the value's key in the earliest layer.
 	Schemas SchemasOf
+	// OnViolations, if not nil, is called for each of those schemas that rejects the decoded value.
+	OnViolations func(key string, value any, violations []Violation)
 	// unreserved is the total size of the steps since the last reservation.
 	unreserved int64
 	// trees is nil unless the workspace keeps parsed files.

@@ -1,6 +1,9 @@
 package jsonpointer
 
-import "strings"
+import (
+	"strconv"
+	"strings"
+)
 
 var (
 	escaper   = strings.NewReplacer("~", "~0", "/", "~1")
@@ -15,3 +18,16 @@ func Escape(name string) string { return escaper.Replace(name) }
 
 // Unescape returns the name in a step of a pointer.
 func Unescape(step string) string { return unescaper.Replace(step) }
+
+// ValueAt returns the part of a decoded value at a pointer, or nil.
+func ValueAt(value any, pointer string) any {
+	for _, token := range strings.Split(pointer, "/")[1:] {
+		list, _ := value.([]any)
+		object, _ := value.(map[string]any)
+		value = object[Unescape(token)]
+		if i, err := strconv.Atoi(token); err == nil && i >= 0 && i < len(list) {
+			value = list[i]
+		}
+	}
+	return value
+}

@@ -325,7 +325,7 @@ func (c *Checker) checkOverrides(m Document, before, after []document.Part) {
 	}
 	earlier, own := c.splitFields(m, after)
 	for _, change := range c.kindChanges[overlay.Key] {
-		overridden, kind := valueAt(earlier, change.pointer), valuekind.Of(change.new)
+		overridden, kind := jsonpointer.ValueAt(earlier, change.pointer), valuekind.Of(change.new)
 		if overridden != nil && valuekind.Of(overridden) == kind && kind != valuekind.Object {
 			c.settled[FieldOfKey{overlay.Key, change.pointer}] = true
 		}

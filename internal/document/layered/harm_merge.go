@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -171,18 +170,31 @@ func (f *HarmFinder) CheckSchemas(
 	if before := f.valueBefore(m); before != nil {
 		old = validate(before)
 	}
-	mayLackOld := len(old) >= document.MaxViolations
 	fields := sync.OnceValue(func() []ExplainedField {
 		fields, _ := Explain(f.Workspace, m.After, m.profileFor(m.After))
 		return fields
 	})
 	value := sync.OnceValue(func() any { return DecodeJSON(merged) })
 	isExcused := func(v document.Violation) bool {
-		// The program replaces a placeholder such as ${POOL:9}, so only the program knows the field's kind.
-		return isPlaceholderText(valueAt(value(), v.InstancePointer)) ||
+		return IsAtPlaceholder(value(), v) ||
 			(m.IsGuess && onlyLacksField(v, fields())) ||
 			(m.IsPair && dependsOnFramework(value(), v.InstancePointer, fields()))
 	}
+	added := AddedViolations(old, violations)
+	for _, v := range violations {
+		isNew := slices.Contains(added, v) && !isExcused(v)
+		if isNew || !f.OmitsMergeAdvice {
+			m.add(f, f.describeViolation(m.After, schemaKey, fields(), v), isNew)
+		}
+	}
+}
+
+// AddedViolations returns those violations of a value that an earlier value, with the violations old, certainly lacked.
+func AddedViolations(old, violations []document.Violation) (added []document.Violation) {
+	if len(old) >= document.MaxViolations { // The list may be incomplete.
+		return nil
+	}
+	old = slices.Clone(old)
 	for _, v := range violations {
 		// An item keeps its violation if another one is inserted before it.
 		at := slices.IndexFunc(old, func(o document.Violation) bool {
@@ -191,13 +203,17 @@ func (f *HarmFinder) CheckSchemas(
 		})
 		if at >= 0 {
 			old = slices.Delete(old, at, at+1)
-		}
-		isProven := v.Message != document.TooManySteps
-		isNew := at < 0 && !mayLackOld && isProven && !isExcused(v)
-		if isNew || !f.OmitsMergeAdvice {
-			m.add(f, f.describeViolation(m.After, schemaKey, fields(), v), isNew)
+		} else if v.Message != document.TooManySteps {
+			added = append(added, v)
 		}
 	}
+	return added
+}
+
+// IsAtPlaceholder reports whether a violation of a decoded value is at a text such as ${POOL:9}. The program replaces
+// that text, so only the program knows the field's kind.
+func IsAtPlaceholder(value any, v document.Violation) bool {
+	return isPlaceholderText(jsonpointer.ValueAt(value, v.InstancePointer))
 }
 
 // valueBefore returns the JSON that readers got before a change, or nil.
@@ -214,19 +230,6 @@ func (f *HarmFinder) valueBefore(m Merge) []byte {
 func onlyLacksField(v document.Violation, fields []ExplainedField) bool {
 	isDeletedHere := func(field ExplainedField) bool { return field.Deleted && IsWithin(field.Field, v.InstancePointer) }
 	return v.LacksField() && !slices.ContainsFunc(fields, isDeletedHere)
-}
-
-// valueAt returns the part of a decoded value at a JSON pointer, or nil.
-func valueAt(value any, pointer string) any {
-	for _, token := range strings.Split(pointer, "/")[1:] {
-		list, _ := value.([]any)
-		object, _ := value.(map[string]any)
-		value = object[jsonpointer.Unescape(token)]
-		if i, err := strconv.Atoi(token); err == nil && i >= 0 && i < len(list) {
-			value = list[i]
-		}
-	}
-	return value
 }
 
 // describeViolation returns a violation of a merged file as a harm of the source that causes it. fields explains the

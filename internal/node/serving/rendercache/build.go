@@ -120,12 +120,17 @@ func (c *Cache) render(ctx context.Context, doc *Document, job renderJob, layers
 	if c.Schemas != nil && doc.key.schemaRevision != 0 {
 		workspace.Schemas = c.Schemas(job.view, doc.key.Namespace)
 	}
+	violating := map[string]bool{}
+	workspace.OnViolations = recordViolatingKeys(violating)
 	loadedLayers := layers()
 	result, err := doc.key.runRenderer(workspace, loadedLayers)
 	if errors.Is(err, config.ErrTooLarge) {
 		return problem.ReplyTooLarge.Because("%v", err)
 	}
 	if err != nil {
+		return err
+	}
+	if err := doc.refuseNewViolations(workspace, job.view, violating); err != nil {
 		return err
 	}
 	warnings := doc.layerWarnings(job.view, loadedLayers)

@@ -90,9 +90,9 @@ func (c *Cache) Stats() (bytes, renders, compressions int64) {
 func (c *Cache) Get(
 	ctx context.Context, deadline time.Time, key Key, view *config.View, revision uint64, needsBody NeedsBody,
 ) (*Document, error) {
-	// Only files and overlays merge values, and the merged values are validated. So only those documents depend
-	// on the schemas.
-	if key.Files != "" || strings.Contains(key.Layers, LayerSeparator) {
+	// Only files and overlays merge values, and only files and JSON convert them. So only those documents depend on
+	// the schemas.
+	if key.Files != "" || key.Format == document.JSON || strings.Contains(key.Layers, LayerSeparator) {
 		key.schemaRevision = view.SchemaRevision(key.Namespace)
 	}
 	doc, isNew, err := c.acquireOrShed(ctx, key, view.Generation(), revision)

@@ -10,5 +10,6 @@
 //	build.go     rendering a document after a cache miss
 //	send.go      sending a document, and aborting stalled readers when memory is needed
 //	files.go     documents that are made of named keys instead of prefixes
+//	schema.go    failing a render of the live keys that has begun to break a schema
 //	gzip.go      the shared compressors, and the ETags of compressed documents
 package rendercache

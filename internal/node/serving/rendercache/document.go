@@ -29,7 +29,7 @@ type Key struct {
 	At, Release uint64
 
 	// Get sets schemaRevision from the view, so that a change of the schemas causes a new render. It stays 0 if the
-	// document merges no values, and so needs no validation.
+	// document neither merges nor converts values, and so needs no validation.
 	schemaRevision uint64
 }
 
@@ -71,6 +71,8 @@ type Document struct {
 	generation uint64
 	// checkedRevision is the newest revision at which the document is known to be current.
 	checkedRevision atomic.Uint64
+	// refusedWith is nil unless refuseNewViolations has failed the render.
+	refusedWith atomic.Pointer[historyExtent]
 
 	// checking lets one request check for changes on behalf of all. It guards the next three fields.
 	checking sync.Mutex
@@ -119,6 +121,9 @@ func newEncoded(body []byte, tag string, encoding []string) Encoded {
 // in Apply would make every write pay for the cache.
 func (doc *Document) isCurrentAt(view *config.View, revision uint64) bool {
 	if doc.generation != view.Generation() {
+		return false
+	}
+	if extent := doc.refusedWith.Load(); extent != nil && *extent != historyExtentOf(view, doc.key.Namespace) {
 		return false
 	}
 	if revision <= doc.checkedRevision.Load() {

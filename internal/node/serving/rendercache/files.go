@@ -149,7 +149,7 @@ func (doc *Document) unchanged(view *config.View, since, revision uint64) bool {
 	switch {
 	case doc.sourceKeys == nil:
 		return view.Unchanged(doc.key.Namespace, doc.prefixes, doc.layerKeyCounts, since)
-	case doc.sourceRevisions == nil: // The sources are still being read, so check them as prefixes.
+	case doc.sourceRevisions == nil: // The sources are still being read, or their history matters too.
 		return view.Unchanged(doc.key.Namespace, doc.sourceKeys, nil, since)
 	}
 	for i, source := range doc.sourceKeys {

@@ -69,6 +69,9 @@ type Error struct {
 	Digest string
 	// Shortfall may be set with CodeQuota, after the start of a rollout.
 	Shortfall Shortfall
+	// MadeProgress may be set with CodeOverloaded, after the start of a rollout. The node has checked a further part of
+	// the change, and a retry continues from there.
+	MadeProgress bool
 	// RequestID identifies the request in the node's log.
 	RequestID string
 	// Err is the reason why no reply could be read, such as the context's error. With a Code, it
@@ -187,6 +190,7 @@ func (e *Error) parseResponse(header http.Header, body []byte) {
 	e.Detail = problem.Detail
 	e.Remedy = header.Get("Conclave-Remedy")
 	e.Shortfall = parseShortfall(header.Get("Conclave-Shortfall"))
+	e.MadeProgress = header.Get("Conclave-Progress") != ""
 	e.RequestID = problem.RequestID
 	e.Retryable = problem.Retryable
 	e.OldestRevision = problem.OldestRevision

@@ -82,12 +82,15 @@ func runRolloutStart(ctx context.Context, env *command.Env, opts *rolloutStartOp
 }
 
 // showDryRun prints all changes and warnings of a rollout. It fails if a node would refuse the start.
-func (o *rolloutStartOptions) showDryRun(ctx context.Context, env *command.Env) error {
-	ctx, cancel, c, err := env.Connect(ctx)
+func (o *rolloutStartOptions) showDryRun(checkCtx context.Context, env *command.Env) error {
+	ctx, cancel, c, err := env.Connect(checkCtx)
 	if err != nil {
 		return err
 	}
 	defer cancel()
+	if env.Changed("timeout") { // As for a start, only an explicit timeout limits a check that makes progress.
+		checkCtx = ctx
+	}
 	channel, err := o.read(ctx, c)
 	if err != nil {
 		return err
@@ -105,7 +108,9 @@ func (o *rolloutStartOptions) showDryRun(ctx context.Context, env *command.Env) 
 		return err
 	}
 	p.warnOfLimits(ctx)
-	err = c.CheckRollout(ctx, o.namespace, o.name, o.StartOptions)
+	err = env.WhileChecking(checkCtx, func(ctx context.Context) error {
+		return c.CheckRollout(ctx, o.namespace, o.name, o.StartOptions)
+	})
 	switch {
 	case errors.Is(err, client.CodeHarmful), errors.Is(err, client.CodeSchema):
 		return err
@@ -149,17 +154,22 @@ func (o *rolloutStartOptions) showPreview(
 func (o *rolloutStartOptions) start(
 	ctx context.Context, env *command.Env, c *client.Client, before *client.Channel, shownRevision uint64,
 ) (*client.Channel, error) {
-	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
-	defer cancel()
+	var channel *client.Channel
+	send := func(options client.StartOptions) error {
+		return env.WhileChecking(ctx, func(ctx context.Context) (err error) {
+			channel, err = o.send(ctx, c, before, options)
+			return err
+		})
+	}
 	options := o.StartOptions
 	if shownRevision != 0 {
 		options.Revision = shownRevision
 	}
-	channel, err := o.send(ctx, c, before, options)
+	err := send(options)
 	if errors.Is(err, client.CodePruned) && options != o.StartOptions {
 		env.Warnf("history no longer has revision %d, so the rollout takes the live keys, which may have changed since",
 			shownRevision)
-		channel, err = o.send(ctx, c, before, o.StartOptions)
+		err = send(o.StartOptions)
 	}
 	if err == nil && channel.Rollout != nil && channel.Rollout.AwaitsApproval {
 		fmt.Fprintf(env.Stderr, "Ask an approver to run: %s rollout approve %s%s\n",

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/contract/remedy"
@@ -251,6 +252,9 @@ func (c *Call) CheckStart(
 			&HarmError{Harms: violations}))
 	}
 	if report.IsIncomplete && !a.Revert && (!c.forcesAll() || check.MayMergeUnderSchema(channel, a)) {
+		if header := c.request.ReplyHeader; header != nil && report.CheckedMerges > 0 {
+			header.Set("Conclave-Progress", strconv.Itoa(report.CheckedMerges))
+		}
 		return false, errNotChecked
 	}
 	v := c.judge(report)

@@ -9,8 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/internal/node/serving/lint"
 	"github.com/conclave-dev/conclave/internal/system/fairqueue"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -137,4 +139,48 @@ func TestBusyMemberSkipsNoSchemaOfAForcedStart(t *testing.T) {
 			})
 		})
 	}
+}
+
+// slowStore makes each validation of a merge take three seconds.
+type slowStore struct{ *config.Store }
+
+func (s slowStore) SchemasOf(view *config.View, namespace string) document.SchemasOf {
+	return func(key string) []*document.Schema {
+		time.Sleep(3 * time.Second)
+		return s.Store.SchemasOf(view, namespace)(key)
+	}
+}
+
+func TestSlowStartReportsProgressUntilItPasses(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		g := newGate(t)
+		g.linter = lint.New(slowStore{g.store}, 10*time.Second)
+		schema := config.AttachSchema{Namespace: "pay", Prefix: "base/", Document: []byte(`{"type":"object"}`)}
+		if _, err := g.store.AttachSchema(t.Context(), schema); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 10 {
+			key := fmt.Sprintf("%s/%d.yaml", []string{"base", "prod"}[i%2], i/2)
+			if _, err := g.store.Put(t.Context(), yamlPut(key, "a: 1")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		channel := &config.Channel{Name: "live"}
+		channel.Policy.Layers = []string{"base/", "prod/"}
+		start := func(wantErr error, wantProgress string) {
+			t.Helper()
+			call := admittedWriter(t, g, "")
+			_, err := call.CheckStart(t.Context(), g.store.Current(), "", channel, &rollout.Action{Action: "start"})
+			got := call.request.ReplyHeader.Get("Conclave-Progress")
+			if !errors.Is(err, wantErr) || got != wantProgress {
+				t.Errorf("got %v with the progress %q, want %v with %q", err, got, wantErr, wantProgress)
+			}
+		}
+		occupy(t, g.linter.Starts)
+		start(config.ErrOverloaded, "")
+		g.linter.Starts.Leave("pay")
+		start(config.ErrOverloaded, "2")
+		start(config.ErrOverloaded, "2")
+		start(nil, "")
+	})
 }

@@ -26,6 +26,8 @@ type Report struct {
 	Digest string
 	// IsIncomplete is set if the member lacked a slot, time or memory. A later attempt can check more.
 	IsIncomplete bool
+	// CheckedMerges counts the merges that this search has found harmless, and that a later attempt will skip.
+	CheckedMerges int
 	// ExceedsLimits is set if a merged file is too large for any attempt to validate.
 	ExceedsLimits bool
 }
@@ -47,7 +49,8 @@ type harmSearch struct {
 	// isIncomplete is set once the search has run out of slots or time.
 	isIncomplete bool
 	// exceedsLimit is set if the validation of a merged file didn't finish, or the pairs couldn't be listed.
-	exceedsLimit bool
+	exceedsLimit  bool
+	checkedMerges int
 }
 
 func (c Check) newHarmSearch() *harmSearch {
@@ -78,6 +81,7 @@ func (h *harmSearch) report() Report {
 	r := Report{
 		Harms: h.Harms, Advice: h.Advice,
 		IsIncomplete:  h.isIncomplete || isBusy,
+		CheckedMerges: h.checkedMerges,
 		ExceedsLimits: h.exceedsLimit || (h.Err != nil && !isBusy),
 	}
 	if len(h.Harms) > 0 {
@@ -151,6 +155,7 @@ func (h *harmSearch) checkMerge(ctx context.Context, m layered.Merge) bool {
 	}
 	if !isFull && h.Err == nil && !h.exceedsLimit && !slices.ContainsFunc(h.Harms, concerns) {
 		h.check.Linter.harmless.add(id)
+		h.checkedMerges++
 	}
 	return true
 }

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -197,5 +199,46 @@ func TestRolloutStartAfterLostReply(t *testing.T) {
 		if int(starts.Load()) != c.starts {
 			t.Errorf("%+v: got %d starts", c, starts.Load())
 		}
+	}
+}
+
+func TestRolloutStartContinuesASlowCheck(t *testing.T) {
+	for _, flag := range []string{"--no-wait", "--dry-run"} {
+		g := newAPIFixture(t)
+		g.want("put pay a --value 1", "", 0, "")
+		g.want("channel set pay live", "", 0, "")
+		// The client's own retries wait a second each, so the default timeout would end them after ten.
+		const slowRounds = 30
+		var starts atomic.Int32
+		g.proxy(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+			isStart := r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, "/v1/rollouts/")
+			if !isStart || starts.Add(1) > slowRounds {
+				node.ServeHTTP(w, r)
+				return
+			}
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.Header().Set("Conclave-Progress", "1")
+			w.Header().Set("Retry-After", "1")
+			w.WriteHeader(503)
+			io.WriteString(w, `{"code":"overloaded","outcome":"rejected","retryable":true}`)
+		})
+		g.want("rollout start pay live "+flag, "", exitOK, "still checking")
+		if got := starts.Load(); got != slowRounds+1 {
+			t.Errorf("%s: got %d requests, want %d", flag, got, slowRounds+1)
+		}
+	}
+}
+
+func TestCheckPredictsARenamedBaseWithoutAChannel(t *testing.T) {
+	for _, overlay := range []string{"prod/app.yaml", "prod/app-prod.yaml"} {
+		g := newAPIFixture(t)
+		g.saveConfig(fileTree{"base/app.yaml": gateBase, overlay: gateProd})
+		g.want("import"+gateFlags, "", exitOK, "")
+		g.check(os.Rename("config/base/app.yaml", "config/base/shop.yaml"))
+		g.want("check"+gateFlags, "", exitUsage, "rename it in all layers")
+		g.want("import"+gateFlags, "", exitUsage, "rename it in all layers")
+		g.check(os.Rename("config/"+overlay, "config/"+strings.Replace(overlay, "app", "shop", 1)))
+		g.want("check"+gateFlags, "", exitOK, "")
+		g.want("import"+gateFlags, "", exitOK, "")
 	}
 }

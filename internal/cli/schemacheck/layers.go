@@ -99,6 +99,28 @@ func (p *prediction) release(layers []string, keys layered.SortedKeys) layered.R
 	}}
 }
 
+// baseOnlyDocuments returns the new and the deleted files of each assumed base that loses a source of a merge or a
+// pair. merges lacks them, because no overlay has their names. But they may be a rename.
+func (p *prediction) baseOnlyDocuments(merges, storedPairs []layered.Document) (documents []layered.Document) {
+	isVisited := map[string]bool{}
+	for _, doc := range slices.Concat(merges, storedPairs) {
+		stack := doc.Stack
+		if !stack.IsAssumed || !p.prunes(doc.Candidates[0]) || isVisited[stack.Layers[1]] {
+			continue
+		}
+		isVisited[stack.Layers[1]] = true
+		stored, after := layered.SortedKeys(p.store.keys), layered.SortedKeys(p.keysWithKept)
+		created := slices.DeleteFunc(slices.Clone(after.Under(stack.Layers[0])), stored.Has)
+		for _, key := range slices.Concat(layered.SortedKeys(p.Deleted).Under(stack.Layers[0]), created) {
+			baseOnly := stack.DocumentOf(key)
+			if overlay := baseOnly.Candidates[1]; !stored.Has(overlay) && !after.Has(overlay) {
+				documents = append(documents, baseOnly)
+			}
+		}
+	}
+	return documents
+}
+
 // checkNames finds the files whose names differ between the layers of a stack.
 func (p *prediction) checkNames(documents []layered.Document) {
 	var stacks []Stack

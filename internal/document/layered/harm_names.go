@@ -3,6 +3,7 @@ package layered
 import (
 	"bytes"
 	"fmt"
+	"path"
 	"reflect"
 	"slices"
 	"strings"
@@ -39,6 +40,8 @@ func (f *HarmFinder) CheckRenames(after Release, merges []Merge) {
 		_, hasPair := base().pairedName(layer, key[len(layer):])
 		return hasPair
 	}
+	unpaired := sync.OnceValue(func() map[string]bool { return basesOfUnpairedOverlays(after, base()) })
+	leavesPairBehind := func(key string) bool { return unpaired()[Relax(key[len(after.Layers[0]):])] }
 	// unmatched has the new files that no other layer has, by the index of their layer.
 	unmatched := map[int][]document.Part{}
 	for _, m := range merges {
@@ -63,10 +66,36 @@ func (f *HarmFinder) CheckRenames(after Release, merges []Merge) {
 				f.checkRename(old, slices.DeleteFunc(slices.Clone(candidates), isFound))
 			case slices.ContainsFunc(m.After, document.HasFields) && !f.keepsValue(m):
 				f.checkRename(old, candidates)
+			case stack.LayerIndex(old.Key) == 0 && leavesPairBehind(old.Key):
+				// The framework also finds the base in another of its formats.
+				isFound := func(file document.Part) bool {
+					return IsNamedFile(file.Key) && stem(file.Key) == stem(old.Key)
+				}
+				f.checkRename(old, slices.DeleteFunc(slices.Clone(candidates), isFound))
 			}
 		}
 	}
 }
+
+// basesOfUnpairedOverlays returns the relaxed names of the bases that a release's overlays are named for, if the base
+// layer has no file for them. That is application.yaml for a lone prod/application-prod.yml.
+func basesOfUnpairedOverlays(r Release, base baseIndex) map[string]bool {
+	names := map[string]bool{}
+	for _, layer := range r.Layers[1:] {
+		for file := range r.Files(layer) {
+			name := file.Key[len(layer):]
+			if _, hasPair := base.pairedName(layer, name); hasPair || hasName(base.keys, base.layer, name) {
+				continue
+			}
+			for _, baseName := range baseNames(layer, name) {
+				names[baseName] = true
+			}
+		}
+	}
+	return names
+}
+
+func stem(key string) string { return strings.TrimSuffix(key, path.Ext(key)) }
 
 // keepsValue reports whether readers get the same fields and values after a change.
 func (f *HarmFinder) keepsValue(m Merge) bool {

@@ -25,6 +25,8 @@ func TestStartRefusesHarm(t *testing.T) {
 			"renamed prod/shop.yaml", `replaces "prod/app.yaml"`},
 		{"a rename into a pair", setup(changeOf("prod/app.yaml", "prod/app-prod.yaml db: {host: db.prod}")), startProd,
 			"renamed prod/app-prod.yaml", `replaces "prod/app.yaml"`},
+		{"the renamed base of a pair", setup(changeOf("base/b.yaml a: 1", "prod/b-prod.yaml a: 2"), startProdNow,
+			changeOf("base/b.yaml", "base/c.yaml a: 1")), startProd, "renamed base/c.yaml", `replaces "base/b.yaml"`},
 		{"another extension", setup(changeOf("base/log.yaml a: 1", "prod/log.yml a: 2")), startProd,
 			"renamed prod/log.yml", `rename it to "log.yaml"`},
 		{"a named release", setup(jsonPut("/v1/releases/pay/v1", "{}")), rolloutOf("prod", `"start","release":"v1"`),

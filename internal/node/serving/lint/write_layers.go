@@ -31,7 +31,13 @@ func (w *write) mergesOf(key string) iter.Seq[layered.Merge] {
 }
 
 // assumedOverlaysOf returns the stacks in which a folder that no channel names overrides a key of a base/.
-func (w *write) assumedOverlaysOf(key string) (stacks []layered.Stack) {
+func (w *write) assumedOverlaysOf(key string) []layered.Stack {
+	_, base := layered.AssumedBaseAround(key)
+	return w.assumedOverlays(key, func(folder string) bool { return w.stored(folder+key[len(base):]) != nil })
+}
+
+// assumedOverlays returns a stack for each wanted folder next to the base/ of a key, unless a channel names it.
+func (w *write) assumedOverlays(key string, isWanted func(folder string) bool) (stacks []layered.Stack) {
 	parent, base := layered.AssumedBaseAround(key)
 	if base == "" {
 		return nil
@@ -40,9 +46,8 @@ func (w *write) assumedOverlaysOf(key string) (stacks []layered.Stack) {
 		w.siblings[parent] = w.View.Folders(w.Namespace, parent, maxSiblings)
 	}
 	for _, folder := range w.siblings[parent] {
-		overlay := folder + key[len(base):]
-		isDeclared := func(stack layered.Stack) bool { return stack.LayerIndex(overlay) > 0 }
-		if folder != base && w.stored(overlay) != nil && !slices.ContainsFunc(w.declared, isDeclared) {
+		isDeclared := func(stack layered.Stack) bool { return stack.LayerIndex(folder+key[len(base):]) > 0 }
+		if folder != base && isWanted(folder) && !slices.ContainsFunc(w.declared, isDeclared) {
 			stacks = append(stacks, layered.Stack{Layers: []string{base, folder}, IsAssumed: true})
 		}
 	}
@@ -137,11 +142,20 @@ func (w *write) checkRenames(ctx context.Context, h *harmSearch) {
 		}
 		return layered.FilesNamed(slices.DeleteFunc(slices.Clone(keys.Under(prefix)), isDeleted))
 	}
+	// An overlay that is paired with a deleted base has another name, so only a listing finds it.
+	isListed := map[string]bool{}
+	mayPair := func(folder string) bool {
+		if isListed[folder] {
+			return false
+		}
+		isListed[folder] = true
+		return layered.MayPair([]string{layered.AssumedBaseOf(folder), folder}, keys.Under(folder))
+	}
 	for _, deleted := range w.keys {
 		if !w.isDeletedFile(deleted) {
 			continue
 		}
-		for _, stack := range w.stacksOf(deleted) {
+		for _, stack := range append(w.stacksOf(deleted), w.assumedOverlays(deleted, mayPair)...) {
 			if !stack.IsAssumed || isChecked[stack.Layers[1]] {
 				continue
 			}

@@ -92,9 +92,9 @@ func (c *Cache) Get(
 ) (*Document, error) {
 	required := key.Required
 	key.Required = 0
-	// Only files and overlays merge values, and the merged values are validated. So only those documents depend
-	// on the schemas.
-	if key.Files != "" || strings.Contains(key.Layers, LayerSeparator) {
+	// Only files and overlays merge values, and only files and JSON convert them. So only those documents depend on
+	// the schemas.
+	if key.Files != "" || key.Format == document.JSON || strings.Contains(key.Layers, LayerSeparator) {
 		key.schemaRevision = view.SchemaRevision(key.Namespace)
 	}
 	doc, isNew, err := c.acquireOrShed(ctx, key, view.Generation(), revision)

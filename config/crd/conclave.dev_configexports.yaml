@@ -222,7 +222,7 @@ spec:
                   keys:
                     description: |-
                       keys are files, relative to each layer, whose content is exported. Later ones
-                      win. Each must exist in some layer.
+                      win. Each must exist in some layer, unless it is optional.
                     items:
                       maxLength: 512
                       minLength: 1
@@ -238,9 +238,20 @@ spec:
                     maxLength: 63
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                     type: string
+                  optional:
+                    description: optional lists the overlays and keys that may be
+                      absent, spelled as in those fields.
+                    items:
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
                   overlays:
-                    description: overlays are prefixes to merge over prefix. Later
-                      ones win. Each must have a key.
+                    description: |-
+                      overlays are prefixes to merge over prefix. Later ones win. Each must have a key,
+                      unless it is optional.
                     items:
                       maxLength: 511
                       type: string
@@ -630,8 +641,7 @@ spec:
                 maxLength: 64
                 type: string
               filledOverlays:
-                description: filledOverlays lists the overlays that had keys. Emptying
-                  one stops the export.
+                description: filledOverlays is no longer set.
                 items:
                   type: string
                 type: array
@@ -1073,8 +1083,7 @@ spec:
                   target that the export last read.
                 type: string
               sources:
-                description: sources lists the stored keys that source.keys found.
-                  Deleting one stops the export.
+                description: sources is no longer set.
                 items:
                   type: string
                 type: array

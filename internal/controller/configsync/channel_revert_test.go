@@ -135,8 +135,11 @@ func TestVerdictOnRenamedChannel(t *testing.T) {
 	s.remove(export)
 	s.await(set, "Delivered")
 
-	// A person who starts a rollout takes the channel over.
+	// With unchanged keys, only a start that skips the steps takes the channel over.
+	s.forceRollout(false)
+	s.equal("the starter after a start without a change", s.storedChannel().Rollout.By, "configchannel:"+s.pay+"/live")
 	s.forceRollout(true)
+	s.equal("the starter after the takeover", s.storedChannel().Rollout.By, "admin")
 	s.await(s.export(s.pay, "web", "source: {channel: live, prefix: app/base/}"), "Synced")
 	s.awaitPass(set)
 	s.wait("app", 0, "has the keys")
@@ -161,6 +164,7 @@ func TestCheckOfRetiredChannel(t *testing.T) {
 	tier.Long(t)
 	s := sharedKube(t).newFixture(t, 1)
 	s.operate(quick, false)
+	s = s.in(t, s.home) // Elsewhere, schemas need a rule.
 	const schema = `schemas: {base/: '{"properties": {"db": {"required": ["pool"]}}}'}, `
 	const base = `base/app.yaml: "mode: good"`
 	const withProd = base + `, prod/app.yaml: "db: {pool: 1}"`
@@ -191,7 +195,7 @@ func TestCheckOfRetiredChannel(t *testing.T) {
 	check("a renamed folder", 2, emptied)
 	kept = withProd
 
-	_, err := s.store.StartRollout(t.Context(), s.pay, "qa", store.StartOptions{})
+	_, err := s.store.StartRollout(t.Context(), s.pay, "qa", store.StartOptions{Now: true})
 	must(t, err)
 	check("a channel that a person runs", 2, emptied, prod)
 }

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/conclave-dev/conclave/internal/contract/releasename"
+	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -56,7 +58,7 @@ func (c *Call) startRollout(
 	}
 	next := rollout.Start(channel, release, a.Now)
 	next.Rollout.Message = message
-	if c.hasNothingToRollOut(view, channel, release) {
+	if c.hasNothingToRollOut(view, channel, release) && !c.takesOver(channel, a) {
 		if a.Release != "" {
 			return channel, nil
 		}
@@ -128,6 +130,14 @@ func (c *Call) releaseFor(
 		return earlierAttempt.Ref(), nil
 	}
 	return c.makeRoomAndGenerate(ctx, view, queryPrefix, channel, revision)
+}
+
+// takesOver reports whether a person starts a rollout with Now, and a ConfigChannel started the last one. That start
+// must be recorded even without a change, because the operator fails the exports of a deleted ConfigChannel's channel
+// until a person runs it.
+func (c *Call) takesOver(channel *config.Channel, a *rollout.Action) bool {
+	return a.Now && strings.HasPrefix(channel.Rollout.Starter, remedy.ConfigChannelAuthor) &&
+		!strings.HasPrefix(c.author(), remedy.ConfigChannelAuthor)
 }
 
 // hasNothingToRollOut reports whether the last rollout has made a release stable, and the live keys have its values. A

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/test/harness/tier"
@@ -103,9 +104,13 @@ func (s *fixture) takeOverAndGiveBack(flags string, prunes, setFirst bool) {
 
 	if setFirst {
 		s.set(s.pay, "app", keys)
-		eventually(s.t, v1.AnnotationRetiredTime, func() string {
-			return s.field(s.resource(v1.KindConfigChannel, "prod"), "metadata.annotations")
-		})
+		// kubectl may need longer than the children wait, so move their marks into the future.
+		later := time.Now().Add(time.Hour).Format(time.RFC3339)
+		for name, kind := range children {
+			child := s.resource(kind, name)
+			eventually(s.t, v1.AnnotationRetiredTime, func() string { return s.field(child, "metadata.annotations") })
+			s.patch(child, fmt.Sprintf(`{"metadata": {"annotations": {%q: %q}}}`, v1.AnnotationRetiredTime, later))
+		}
 	}
 	s.kubectlApply(flags, byHand...)
 	s.set(s.pay, "app", keys)

@@ -136,12 +136,13 @@ func TestVerdictOnRenamedChannel(t *testing.T) {
 	s.await(set, "Delivered")
 
 	// With unchanged keys, only a start that skips the steps takes the channel over.
+	s.await(s.export(s.pay, "web", "source: {channel: live, prefix: app/base/}"), "Synced")
+	s.await(set, "DeliveryBlocked", stranded)
 	s.forceRollout(false)
 	s.equal("the starter after a start without a change", s.storedChannel().Rollout.By, "configchannel:"+s.pay+"/live")
 	s.forceRollout(true)
 	s.equal("the starter after the takeover", s.storedChannel().Rollout.By, "admin")
-	s.await(s.export(s.pay, "web", "source: {channel: live, prefix: app/base/}"), "Synced")
-	s.awaitPass(set)
+	s.await(set, "Delivered")
 	s.wait("app", 0, "has the keys")
 }
 

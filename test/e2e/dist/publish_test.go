@@ -13,25 +13,28 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 
 	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
-// uploadRegistry is an OCI registry that accepts pushes, and keeps only the digest of each upload.
-type uploadRegistry struct{ digestByPath sync.Map }
+// uploadRegistry is just enough of an OCI registry for a push. It keeps each upload under its path.
+type uploadRegistry struct{ uploads sync.Map }
 
 func (u *uploadRegistry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	switch r.Method {
-	case http.MethodPost:
+	stored, exists := u.uploads.Load(r.URL.Path)
+	switch {
+	case r.Method == http.MethodPost:
 		w.Header().Set("Location", r.URL.Path+"upload")
 		w.WriteHeader(http.StatusAccepted)
-	case http.MethodPut:
+	case r.Method == http.MethodPut:
 		body, _ := io.ReadAll(r.Body)
-		u.digestByPath.Store(r.URL.Path, fmt.Sprintf("sha256:%x", sha256.Sum256(body)))
+		u.uploads.Store(r.URL.Path, body)
 		w.WriteHeader(http.StatusCreated)
+	case exists:
+		w.Header().Set("Content-Type", "application/vnd.oci.image.manifest.v1+json")
+		w.Write(stored.([]byte))
 	default:
 		w.WriteHeader(http.StatusNotFound)
 	}
@@ -70,11 +73,11 @@ func TestPushChartUsesPlainHTTPOnlyOnRequest(t *testing.T) {
 		}
 		output, err := cmd.CombinedOutput()
 
-		digest, isPushed := registry.digestByPath.Load("/v2/" + test.folder + "/conclave/manifests/1.2.3")
-		printsDigest := err == nil && strings.TrimSpace(string(output)) == digest
-		if isPushed != test.wantPushed || printsDigest != test.wantPushed {
-			t.Errorf("push_chart to %s with PLAIN_HTTP=%q = %v, and the registry has the digest %v; want pushed: %t\n%s",
-				test.server.URL, test.plainHTTP, err, digest, test.wantPushed, output)
+		manifest, isPushed := registry.uploads.Load("/v2/" + test.folder + "/conclave/manifests/1.2.3")
+		printsDigest := isPushed && string(output) == fmt.Sprintf("sha256:%x\n", sha256.Sum256(manifest.([]byte)))
+		if isPushed != test.wantPushed || printsDigest != isPushed || isPushed != (err == nil) {
+			t.Errorf("push_chart to %s with PLAIN_HTTP=%q = %v, pushed: %t, want %t\n%s",
+				test.server.URL, test.plainHTTP, err, isPushed, test.wantPushed, output)
 		}
 	}
 }

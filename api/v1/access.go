@@ -10,7 +10,7 @@ type AccessSpec struct {
 	// out their readers.
 
 	// mode is the minimum mode of every store namespace. Without it, a new store is
-	// Enforced, and a running, retained or restored store keeps its mode. If that is
+	// Enforced, and a running, retained or restored store keeps its mode. If that mode is
 	// Open, Ready is False until you set this field.
 	// +optional
 	Mode *AccessMode `json:"mode,omitempty"`

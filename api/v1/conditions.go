@@ -6,7 +6,7 @@ const (
 	// ConditionReady is the summary. It is True if Available, MembersReady, MembersUpdated,
 	// MembershipStable, StoreConfigured and, with TLS, TLSReady are True, Stalled is
 	// not, and the store isn't open by omission. Otherwise it has the reason of the first
-	// that fails. UpgradePending is no failure.
+	// that fails. UpgradePending doesn't count as a failure.
 	ConditionReady = "Ready"
 	// ConditionAvailable is True while a leader has heard from a quorum of voters within the
 	// election timeout, so writes succeed. It is Unknown after the operator has been unable
@@ -183,7 +183,7 @@ const (
 	ReasonAllVolumesBound = "AllVolumesBound"
 	// ReasonVolumePending: a claim waits for a volume.
 	ReasonVolumePending = "VolumePending"
-	// ReasonVolumeMissing: a replica has no claim, or one that is being deleted.
+	// ReasonVolumeMissing: a replica has no claim, or its claim is being deleted.
 	ReasonVolumeMissing = "VolumeMissing"
 	// ReasonVolumeLost: a claim's volume is gone.
 	ReasonVolumeLost = "VolumeLost"

@@ -31,7 +31,7 @@ const (
 	LabelFailedTrial = "conclave.dev/failed-trial"
 	// AnnotationCrashLog holds the last lines that the failed trial pod's container wrote before it crashed.
 	AnnotationCrashLog = "conclave.dev/crash-log"
-	// AnnotationDigest holds the digest of what a ConfigExport last wrote, on its ConfigMap or Secret.
+	// AnnotationDigest holds the digest of the content that a ConfigExport last wrote, on its ConfigMap or Secret.
 	AnnotationDigest = "conclave.dev/digest"
 	// FallbackKey is the ConfigMap key of the copy for conclave agent --fallback.
 	FallbackKey = "fallback"

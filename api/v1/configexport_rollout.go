@@ -96,7 +96,7 @@ type ExportRolloutStatus struct {
 	SetAside bool `json:"setAside,omitempty"`
 
 	// startSeconds is how long the slowest pod of a workload without a trial took to get ready
-	// on the stable content. It is 0 if that is unknown.
+	// on the stable content. It is 0 if the time is unknown.
 	// +optional
 	StartSeconds int64 `json:"startSeconds,omitempty"`
 
@@ -106,7 +106,7 @@ type ExportRolloutStatus struct {
 	// +listType=atomic
 	Excused []string `json:"excused,omitempty"`
 
-	// retries counts how often the operator has replaced excused trials.
+	// retries counts how often the operator has replaced trials whose pods also failed on the stable content.
 	// +optional
 	Retries int32 `json:"retries,omitempty"`
 

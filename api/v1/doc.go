@@ -5,7 +5,7 @@
 //
 // The operator implements every field. Defaults are in the schema, so
 // `kubectl get -o yaml` shows the values in effect. The schema validates with
-// CEL. [RaftCluster.Validate] adds what CEL can't check, and repeats the few rules
+// CEL. [RaftCluster.Validate] adds the rules that CEL can't check, and repeats the few rules
 // that protect the quorum and the data.
 //
 // The package imports only Kubernetes types, so a program can read and write

@@ -54,6 +54,6 @@ const (
 	// AnnotationRestartedTime, on the pod template, repeats spec.restartedTime.
 	AnnotationRestartedTime = "conclave.dev/restarted-time"
 	// AnnotationAppliedHash is a hash of an owned object as the operator last applied it. It
-	// distinguishes a field that the operator has dropped from one that others added.
+	// distinguishes a field that the operator has dropped from a field that others added.
 	AnnotationAppliedHash = "conclave.dev/applied-hash"
 )

@@ -111,7 +111,7 @@ type JobsSpec struct {
 
 	// resources replaces the default requests and limits of a Job's pod. By default it
 	// requests 100m CPU and 64Mi, and its memory limit is 128Mi. Its CPU limit is the lower
-	// of one CPU and the members' limit, or none if they have none.
+	// of one CPU and the members' limit, or none if they have no CPU limit.
 	// +optional
 	Resources *PodResources `json:"resources,omitempty"`
 }

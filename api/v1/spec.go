@@ -50,7 +50,7 @@ type StorageSpec struct {
 	Size resource.Quantity `json:"size,omitzero"`
 
 	// storageClassName names the StorageClass. Omit it for the default class, or
-	// set "" for none. You can change it only while the cluster has no member,
+	// set "" for no class. You can change it only while the cluster has no member,
 	// volume or running pod.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
@@ -167,9 +167,9 @@ type MemberReplacementSpec struct {
 
 	// afterSeconds is how long a member must be unreachable, for both the leader
 	// and the operator, before it counts as lost. The cause must have lasted as long,
-	// and be one that a new volume may cure, such as a failing mount or a crash loop.
+	// and be a problem that a new volume may fix, such as a failing mount or a crash loop.
 	// A pod never counts as lost while it is terminating, or while it lacks its image,
-	// configuration or memory. Neither does a forked member, or a stale one that the
+	// configuration or memory. Neither does a forked member, or a stale member that the
 	// operator can reach.
 	// +optional
 	// +kubebuilder:default=600
@@ -382,7 +382,7 @@ type ServiceSpec struct {
 	TrafficDistribution *string `json:"trafficDistribution,omitempty"`
 }
 
-// InheritedMetadata holds the labels and annotations of all objects of a cluster. Those of
+// InheritedMetadata holds the labels and annotations of all objects of a cluster. The labels and annotations of
 // spec.pod, spec.jobs and spec.client.service override them.
 type InheritedMetadata struct {
 	// labels are added to every object.

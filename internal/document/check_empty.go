@@ -45,8 +45,8 @@ func Empties(before, after Part) bool { return IsEmptyFile(after) && HasFields(b
 // collectionStart matches the usual starts of an object or a list in JSON and YAML, which saves parsing them.
 var collectionStart = regexp.MustCompile(`^(\s|#.*\n|---\s)*([{\[]|-\s|\w[\w.-]*:\s)`)
 
-// IsScalar reports whether a JSON or YAML file holds only null, a string, a number or a boolean. That is what jq prints
-// for a wrong path. It returns false for a file with only comments, and for one that is encrypted or doesn't parse.
+// IsScalar reports whether a JSON or YAML file holds only null, a string, a number or a boolean. jq prints such a value
+// for a wrong path. It returns false for a file with only comments, and for a file that is encrypted or doesn't parse.
 func (w *Workspace) IsScalar(p Part) (isScalar, isNull bool) {
 	format := docmodel.FormatOf(p)
 	if (format != JSON && format != YAML) || collectionStart.Match(p.Value) || !HasFields(p) || IsEncrypted(p.Value) {

@@ -388,7 +388,7 @@ func (f *fileMerge) parseForRender(source *Part) error {
 func asRenderError(source *Part, err error) error {
 	if decodeErr, ok := errors.AsType[*DecodeError](err); ok {
 		reason := decodeErr.Error()
-		// By convention, a remedy follows "; ". Add a general one if the reason has none.
+		// By convention, a remedy follows "; ". Add a general one if the reason has no remedy.
 		if !strings.Contains(reason, "; ") {
 			reason += "; correct the file"
 		}

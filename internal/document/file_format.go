@@ -14,8 +14,8 @@ const PlainValueType = docmodel.PlainValueType
 // FileFormat returns the format in which RenderFile reads a source, or "" if it has no fields.
 func FileFormat(source Part) Format { return docmodel.FormatOf(source) }
 
-// LabelOf returns what decides the encoding of a value, besides its bytes. Its method Text returns the text that a
-// render reads.
+// LabelOf returns the metadata that decides the encoding of a value, besides its bytes. Its method Text returns the
+// text that a render reads.
 func LabelOf(value Part) textfile.Label { return docmodel.LabelOf(value) }
 
 // TypeOf returns the media type with which a key's value is parsed for schema validation. As in RenderFile, the

@@ -12,7 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/document/internal/tree"
 )
 
-// Frameworks such as Spring Boot merge configuration files by their own rules. This file finds the places where
+// Frameworks such as Spring Boot merge configuration files by their own rules. This file finds the fields where
 // a program would read the merged file differently from the separate source files. For example, merging hosts:
 // [c] over hosts: [a, b] gives [c], but .NET merges lists by index and would see [c, b].
 

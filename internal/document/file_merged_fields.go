@@ -17,10 +17,10 @@ import (
 )
 
 // This file lists the fields of a merged file, for a table that compares environments. It reads the tree that a render
-// writes. A conversion to JSON couldn't hold the properties a and a.b together, or tell YAML's no from "no".
+// writes. A conversion to JSON couldn't hold the properties a and a.b together, or distinguish YAML's no from "no".
 
 const (
-	// maxMergedFields limits the result of MergedFields, and maxMergedFieldBytes its pointers and values together.
+	// maxMergedFields limits the result of MergedFields. maxMergedFieldBytes limits its pointers and values together.
 	maxMergedFields     = 30_000
 	maxMergedFieldBytes = 4 << 20
 	// MaxSingleValueBytes is the size up to which HasFields parses a file.

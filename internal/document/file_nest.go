@@ -118,7 +118,7 @@ func (t *nester) buildTree(doc *tree.Document, base *tree.Node) (*tree.Node, err
 }
 
 // isStructured reports whether an object has fields like a JSON or YAML file, rather than the variables of a
-// .env file. It judges by the first member.
+// .env file. It checks only the first member.
 func isStructured(n *tree.Node) bool { return len(n.Children) > 0 && !n.Children[0].IsDotenvName }
 
 // index adds a node and its descendants to byFlatName. If two have the same flat name, the later source wins.
@@ -312,7 +312,8 @@ func splitProperty(name string, startsWithSubscript bool) (path []pathStep) {
 	return []pathStep{{name: name, isSubscript: startsWithSubscript}}
 }
 
-// firstStepLength returns the length of a property's first step, or 0 if that is empty or lacks its closing bracket.
+// firstStepLength returns the length of a property's first step, or 0 if the step is empty or lacks its closing
+// bracket.
 func firstStepLength(name string) int {
 	if strings.HasPrefix(name, "[") {
 		return strings.IndexByte(name, ']') + 1

@@ -286,7 +286,7 @@ func (f *fileMerge) chooseConditionRules() {
 			continue
 		}
 		if f.options.Profile == "" {
-			// Without a profile, selectDocuments refuses a document with a condition. Spring Boot's rules may find one
+			// Without a profile, selectDocuments refuses a document with a condition. Spring Boot's rules may find a condition
 			// that the exact rules miss, so keep the exact rules: a render that worked must still work.
 			f.warn(condition, "the document depends on a profile, but the result has its fields; set profile, such as prod or default")
 			continue

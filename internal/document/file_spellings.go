@@ -127,7 +127,7 @@ func (f *fileMerge) isSameSetting(a, b string) bool {
 	case f.framework == dotnet:
 		return dotnetName(a) != "" && dotnetName(a) == dotnetName(b)
 	}
-	return f.framework != helm && a == b // To Helm, a.b is a name like any other.
+	return f.framework != helm && a == b // To Helm, a.b is an ordinary name.
 }
 
 // hasMapKeysOf reports whether name has each bracketed key of other. Spring Boot takes such a key literally, so

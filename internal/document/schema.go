@@ -41,7 +41,8 @@ const (
 const (
 	maxSchemaSteps    = 2_000_000
 	maxViolationSteps = 500_000
-	// violationStepsPerNode is what each node of a value may take beyond one evaluation of every subschema.
+	// violationStepsPerNode is the number of steps that each node of a value may take beyond one evaluation of every
+	// subschema.
 	violationStepsPerNode = 500
 	// matchedBytesPerStep is how much text one instruction of a pattern matches in a step.
 	matchedBytesPerStep = 100

@@ -52,7 +52,7 @@ func (v *mergeValidator) check(key string, merged any) error {
 	return nil
 }
 
-// warnOfViolation describes the render's first violation by its place in the value and the violated keyword. The keys
+// warnOfViolation describes the render's first violation by its path in the value and the violated keyword. The keys
 // of later violations are only counted under that warning.
 func (v *mergeValidator) warnOfViolation(key string, schemaErr *SchemaError) {
 	if v.warnings.breaksSchema() {

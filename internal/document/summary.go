@@ -19,7 +19,7 @@ type Summary = summary.Summary
 //	Before, After *string // nil if that side lacks the field
 type FieldChange = summary.FieldChange
 
-// Summarizer summarizes changes. All its calls share one budget. Once that is spent, it parses no more files.
+// Summarizer summarizes changes. All its calls share one budget. Once the budget is spent, it parses no more files.
 type Summarizer struct {
 	Workspace *Workspace
 	budget    summary.Budget

@@ -27,11 +27,11 @@ type Cache struct {
 	// entries at its EventSync. loading is nil at other times.
 	entries, loading map[string]*Entry
 	revision         uint64
-	// confirmedAt is when the watched node last confirmed that entries have all that the node has, up to
+	// confirmedAt is when the watched node last confirmed that entries have all the changes that the node has, up to
 	// revision. Age counts from it. It advances even if that node is cut off from its cluster.
 	confirmedAt time.Time
 	// currentAt is a time up to which entries have every write that the cluster acknowledged, or zero. Staleness
-	// counts from it. It stands still while the watched node is cut off.
+	// counts from it. It doesn't advance while the watched node is cut off.
 	currentAt time.Time
 	// changed is closed at the next change of entries, and ready when they are first loaded.
 	changed, ready chan struct{}

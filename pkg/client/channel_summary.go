@@ -37,7 +37,7 @@ type ChannelReaders struct {
 	Rejections []Rejection `json:"rejections,omitempty"`
 }
 
-// Rejection is a reader that can't run with its configuration. Its fields are those of a Reader.
+// Rejection is a reader that can't run with its configuration. Its fields have the same meaning as in Reader.
 type Rejection struct {
 	Name       string       `json:"name"`
 	Reason     RejectReason `json:"reason,omitempty"`

@@ -16,7 +16,7 @@ const (
 // NewDialer returns the dialer of the default transport, for use in an Options.HTTPClient.
 // It has a timeout of 5 s. TCP keep-alive ends its connections 9 s after their host has
 // vanished. On Linux, they also end when sent data stays unacknowledged for 9 s. Linux also
-// queues little unsent data, so the client can tell a slow upload from a stalled one.
+// queues little unsent data, so the client can distinguish a slow upload from a stalled one.
 func NewDialer() *net.Dialer {
 	return &net.Dialer{
 		Timeout: dialTimeout,

@@ -45,7 +45,7 @@ type Error struct {
 	// three are empty unless a node sent the error.
 	Code          Code
 	Title, Detail string
-	// Remedy is the part of Detail that tells a caller of the HTTP API what to do. A program can replace it with
+	// Remedy is the part of Detail that advises a caller of the HTTP API. A program can replace it with
 	// advice in its own terms. It is empty if the node doesn't name that part.
 	Remedy string
 	// Outcome says whether the write may have been applied. It is Rejected for every read.

@@ -10,7 +10,7 @@ import (
 
 // With stale-if-error (ReadOptions.StaleIfError), a member that reaches no quorum answers from its own, possibly
 // old state. Such a fallback replaces an error, after which a program would have kept its values. So the client
-// refuses a fallback that could take the program back, and goes on as after that error.
+// refuses a fallback that could take the program back, and continues as after that error.
 
 const (
 	// fallbackWait is how long a node tries a linearizable read before stale-if-error applies.

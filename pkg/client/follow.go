@@ -94,7 +94,7 @@ type follower struct {
 	ready, inOutage bool
 }
 
-// run reads and applies documents until ctx ends, or the first read fails for good.
+// run reads and applies documents until ctx ends, or the first read fails permanently.
 func (f *follower) run(ctx context.Context) error {
 	failures := 0
 	for ctx.Err() == nil {

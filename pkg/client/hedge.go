@@ -11,7 +11,7 @@ import (
 // A frozen node and a busy node look alike: both accept a TCP connection, and leave its TLS handshake unanswered.
 // A read therefore dials again (it hedges), but keeps the extra cost for a busy node small:
 //
-//   - The oldest handshake at an endpoint keeps its place in the node's queue.
+//   - The oldest handshake at an endpoint keeps its position in the node's queue.
 //   - Once the read has a connection, it closes its other dials, which the node then skips.
 //
 // net/http does neither. It lets a dial continue after its request has ended. It also hands a connection that

@@ -36,7 +36,7 @@ func (c *Client) History(ctx context.Context, namespace, key string, o ReadOptio
 // Difference is a key whose value or type differs between two revisions.
 type Difference struct {
 	Key string `json:"key"`
-	// Before is the entry at DiffOptions.From, and After the entry at To. Either is nil if
+	// Before is the entry at DiffOptions.From. After is the entry at To. Either is nil if
 	// the key was absent then.
 	Before *Entry `json:"before,omitempty"`
 	After  *Entry `json:"after,omitempty"`

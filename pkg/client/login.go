@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// Login names the OpenID Connect provider at which people sign in. Issuer is empty if the cluster has none.
+// Login names the OpenID Connect provider at which people sign in. Issuer is empty if the cluster has no provider.
 type Login struct {
 	Issuer   string   `json:"issuer,omitempty"`
 	ClientID string   `json:"clientID,omitempty"`

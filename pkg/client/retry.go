@@ -18,7 +18,7 @@ func (e *Error) mayRetry(call call) bool {
 	if e.Outcome != Rejected {
 		return call.repeatable()
 	}
-	// CodeNotReached means that the store hasn't reached the requested revision, which waiting normally cures.
+	// CodeNotReached means that the store hasn't reached the requested revision, which waiting normally fixes.
 	// But if the caller meant an existing revision, a retry could find an unrelated later write under that
 	// number.
 	return e.Retryable && !(call.revisionMustExist && errors.Is(e, CodeNotReached))

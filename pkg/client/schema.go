@@ -48,7 +48,7 @@ func (c *Client) AttachSchema(
 }
 
 // DetachSchema removes the schema of a prefix and returns the new revision. It returns
-// ErrNotFound if the prefix has none.
+// ErrNotFound if the prefix has no schema.
 func (c *Client) DetachSchema(
 	ctx context.Context, namespace, prefix string, o SchemaOptions,
 ) (revision uint64, err error) {
@@ -65,8 +65,7 @@ func (c *Client) writeSchema(
 	return c.write(ctx, write, precondition{revision: o.IfRevision, absent: o.IfAbsent, exists: o.IfExists})
 }
 
-// Schema reads the schema of exactly this prefix. It returns ErrNotFound if the prefix has
-// none.
+// Schema reads the schema of exactly this prefix. It returns ErrNotFound if the prefix has no schema.
 func (c *Client) Schema(ctx context.Context, namespace, prefix string, o ReadOptions) (*Schema, error) {
 	path, err := prefixPath("/v1/schemas/", namespace, prefix)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // Sensitive collects the sensitive prefixes that replies name. Nodes return the values
-// under these prefixes like any other; a program that displays or logs values should hide
+// under these prefixes like other values; a program that displays or logs values should hide
 // them. The zero value is empty. It is safe for concurrent use.
 type Sensitive struct {
 	mu sync.Mutex

@@ -78,7 +78,7 @@ func (c *Client) ResetSettings(ctx context.Context, o SettingsOptions) (revision
 }
 
 // NamespaceSettings reads the settings of a namespace. It returns ErrNotFound if the
-// namespace has none.
+// namespace has no settings.
 func (c *Client) NamespaceSettings(ctx context.Context, namespace string, o ReadOptions) (*NamespaceSettings, error) {
 	path, err := namespacePath(settingsPath, namespace)
 	if err != nil {
@@ -107,7 +107,7 @@ func (c *Client) PutNamespaceSettings(
 }
 
 // DeleteNamespaceSettings deletes the settings of a namespace and returns the new revision.
-// It returns ErrNotFound if the namespace has none.
+// It returns ErrNotFound if the namespace has no settings.
 func (c *Client) DeleteNamespaceSettings(
 	ctx context.Context, namespace string, o SettingsOptions,
 ) (revision uint64, err error) {

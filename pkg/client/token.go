@@ -52,7 +52,7 @@ func (s *tokenSource) init(o Options) (err error) {
 	return err
 }
 
-// get returns the token, and reloads it if that is due. While another call is reloading, get returns the
+// get returns the token, and reloads it if a reload is due. While another call is reloading, get returns the
 // previous token, if there is one, instead of waiting.
 func (s *tokenSource) get(ctx context.Context) (*loadedToken, error) {
 	token := s.current.Load()

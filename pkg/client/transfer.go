@@ -30,7 +30,7 @@ type transfer struct {
 	moved int64
 	// rate is in bytes per second. It is 0 until the first measurement.
 	rate float64
-	// measuredAt is the time of the last measurement, and measuredBytes the value of moved at that time.
+	// measuredAt is the time of the last measurement. measuredBytes is the value of moved at that time.
 	measuredAt    time.Time
 	measuredBytes int64
 }
@@ -54,7 +54,7 @@ func (t *transfer) add(bytes int, now time.Time) {
 	if window < rateWindow || t.moved <= t.measuredBytes {
 		return
 	}
-	// The rate is a moving average over rateMemory, or over the whole transfer while that is shorter.
+	// The rate is a moving average over rateMemory, or over the whole transfer while the transfer is shorter.
 	memory := min(now.Sub(t.began), max(window, rateMemory))
 	weight := window.Seconds() / memory.Seconds()
 	windowRate := float64(t.moved-t.measuredBytes) / window.Seconds()

@@ -12,7 +12,7 @@ type Usage struct {
 	Keys       int   `json:"keys"`
 	Bytes      int64 `json:"bytes"`
 	QuotaBytes int64 `json:"quotaBytes"`
-	// HistoryBytes is the size of history, and HistoryQuotaBytes its limit. OldestRevision
+	// HistoryBytes is the size of history. HistoryQuotaBytes is its limit. OldestRevision
 	// is the oldest revision at which every namespace can be read.
 	HistoryBytes      int64  `json:"historyBytes"`
 	HistoryQuotaBytes int64  `json:"historyQuotaBytes"`

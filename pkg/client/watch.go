@@ -66,7 +66,7 @@ type Event struct {
 // permanent error response, or CodePruned if history no longer holds the next revision and Initial
 // is not set. A restored or re-created cluster counts as lost history too.
 //
-// A watch that loses its permission ends with CodeForbidden. So does one whose token or client
+// A watch that loses its permission ends with CodeForbidden. So does a watch whose token or client
 // certificate is revoked before the client has a new one. If the credential only expires, the
 // watch waits until Options.TokenFile, Options.TokenFunc or Options.TLS has a new one.
 //

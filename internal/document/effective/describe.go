@@ -8,11 +8,12 @@ import (
 	"github.com/conclave-dev/conclave/internal/document/jsonpointer"
 )
 
-// This file tells a table of environments what kind of value a name has, and which fields belong into one row.
+// This file determines, for a table of environments, what kind of value a name has, and which fields belong into one
+// row.
 
 // Description says what kind of value a name has.
 type Description struct {
-	// Format is the format that the name shows, such as yaml for app.yml. It is "" unless the name is a file's.
+	// Format is the format that the name shows, such as yaml for app.yml. It is "" unless the name is a file name.
 	Format document.Format `json:"format,omitempty"`
 	// HasFields is set if a key of the name holds an object, so that a copy of that key may change several fields.
 	HasFields bool `json:"hasFields,omitempty"`
@@ -35,7 +36,7 @@ func (e *Environment) Describe(q Query, byLayer [][]document.Part) Description {
 }
 
 // onePerSetting keeps the latest spelling of each setting, because a merge copies its value to the earlier ones. If
-// another spelling has another value all the same, it stays, with its pointer as its name and setting.
+// another spelling has another value anyway, it stays, with its pointer as its name and setting.
 func onePerSetting(fields []Field) (kept []Field) {
 	latest := make(map[string]Field, len(fields))
 	for _, field := range fields {

@@ -1,8 +1,8 @@
 // Package effective says what the readers of an environment get, and how an edit or a rollout changes that. An
 // environment is a list of layers, such as base/ and prod/.
 //
-// Every answer comes from a render, so none can disagree with what readers get. The console shows these answers, and
-// merges nothing itself. The package does no I/O: its callers read the keys and check the permissions.
+// Every answer comes from a render, so none can disagree with the values that readers get. The console shows these
+// answers, and merges nothing itself. The package does no I/O: its callers read the keys and check the permissions.
 //
 // # Files
 //

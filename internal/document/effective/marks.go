@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/document/layered"
 )
 
-// Environments share layers such as base/, so a rollout of prod takes along every change that somebody made there.
+// Environments share layers such as base/, so a rollout of prod takes along every change that was made there.
 // This file marks the changes that another environment, such as staging, hasn't run, or has tried and taken back.
 
 const (

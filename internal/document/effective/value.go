@@ -48,7 +48,7 @@ type Query struct {
 	// WantsFields asks for each field of the value.
 	WantsFields bool `json:"fields"`
 	// Describes asks for the fields as a table shows them: with Name and Setting, and each setting once. If a file needs
-	// a profile and the query has none, it gets the profiles that are named like the layers.
+	// a profile and the query names no profile, it gets the profiles that are named like the layers.
 	Describes bool `json:"-"`
 	// Unsaved, if set, replaces the stored key of its name. A blank value stands for an absent key.
 	Unsaved *document.Part `json:"-"`
@@ -68,12 +68,12 @@ type Field struct {
 	precedence int
 }
 
-// Value is what readers get for one name.
+// Value is the value that readers get for one name.
 type Value struct {
 	// Key is the last key that supplies the value, or the key that deletes it. It is "" if no layer has the name.
 	Key     string `json:"key,omitempty"`
 	Deleted bool   `json:"deleted,omitempty"`
-	// Merged is set if the value of a name that is no file differs from the stored value of Key.
+	// Merged is set if the value of a name that is not a file differs from the stored value of Key.
 	Merged   string   `json:"value,omitempty"`
 	Fields   []Field  `json:"fields,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`

@@ -20,7 +20,7 @@ const (
 	maxMarks = 60_000
 	// maxWrittenBytes limits the size of a tree when each value is written with its whole name.
 	maxWrittenBytes = 4 << 20
-	// bytesPerMark is the most memory that the parsers need for one field, and bytesPerAliased that for a field which
+	// bytesPerMark is the most memory that the parsers need for one field. bytesPerAliased is the same for a field which
 	// an alias repeats.
 	bytesPerMark, bytesPerAliased = 512, 256
 )

@@ -214,7 +214,7 @@ func (e *editor) lineForEntry(n *node, index int) (offset int, indent string, ha
 	return n.written[index].start - len(indent), indent, true
 }
 
-// style is what new text copies from a file.
+// style is the formatting that new text copies from a file.
 type style struct {
 	// indent is one level of indentation. listIndent is the indentation of a YAML list below its name.
 	indent, listIndent string

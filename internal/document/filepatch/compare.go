@@ -28,7 +28,7 @@ type Difference struct {
 // maxCachedBytes limits the sources whose trees a Comparer keeps. A tree takes some tens of times their memory.
 const maxCachedBytes = 4 << 20
 
-// treeBytesPerMark is what a field counts against maxCachedBytes.
+// treeBytesPerMark is the size that a field counts against maxCachedBytes.
 const treeBytesPerMark = 32
 
 // Comparer compares merged files. It merges and parses each list of sources once, however often it compares that
@@ -176,7 +176,7 @@ func (c *Comparer) mergedFile(sources []document.Part) (*document.Part, error) {
 	return &document.Part{Key: sources[len(sources)-1].Key, MediaType: merged.MediaType, Value: merged.Bytes}, err
 }
 
-// mergedTree returns the tree and the text of a merge as JSON, or nil unless that is an object or a list.
+// mergedTree returns the tree and the text of a merge as JSON, or nil unless the merge is an object or a list.
 func (c *Comparer) mergedTree(sources []document.Part) (root *node, text []byte) {
 	converted, err := c.workspace().RenderFile(sources, document.FileOptions{Format: document.JSON, Profile: c.Profile})
 	if err != nil || (c.Workspace != nil && countMarks(converted.Bytes) > maxMarks) {

@@ -67,7 +67,7 @@ func (c Copy) apply(format document.Format) ([]byte, error) {
 	return writeText(c.Target, frame, text)
 }
 
-// copyFlat copies the statement of a field, or those of its items.
+// copyFlat copies the statement of a field, or the statements of its items.
 func (c Copy) copyFlat(sourceText, targetText string, format document.Format) (string, error) {
 	source, err := parseFlat(sourceText, format)
 	if err != nil {

@@ -114,9 +114,9 @@ func (f *flatFile) editVariable(old *statement, value string) (edit, error) {
 }
 
 // formatVariable writes a value in the file's style, and warns if a reader of that style may get another value.
-// quote is the preferred quotation mark, or 0 for none.
+// quote is the preferred quotation mark, or 0 for no mark.
 func (f *flatFile) formatVariable(value string, old flatfile.Assignment, quote byte) (string, error) {
-	// Quotes decide whether readers expand a $, so a copy keeps those of its source.
+	// Quotes decide whether readers expand a $, so a copy keeps the quotes of its source.
 	if f.copied != nil {
 		return f.copied.Raw, nil
 	}

@@ -186,7 +186,7 @@ func (f *flatFile) soleUnconditionalDocument() int {
 	return first
 }
 
-// find returns the statements that a change replaces: those of the field and of its items. A removal of a name
+// find returns the statements that a change replaces: the statements of the field and of its items. A removal of a name
 // without a value covers the names below it instead.
 func (f *flatFile) find(c change) []*statement {
 	name := c.name()

@@ -48,8 +48,8 @@ type edit struct {
 	rank int
 }
 
-// applyEdits returns text with the edits. Their offsets refer to withFinalNewline(text), so that the last line is
-// like any other. If text lacks a final newline, so does the result.
+// applyEdits returns text with the edits. Their offsets refer to withFinalNewline(text), so that the last line needs no
+// special case. If text lacks a final newline, so does the result.
 func applyEdits(text string, edits []edit) (string, error) {
 	slices.SortStableFunc(edits, func(a, b edit) int { return cmp.Or(a.start-b.start, a.end-b.end, a.rank-b.rank) })
 	padded := withFinalNewline(text)

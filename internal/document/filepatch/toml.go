@@ -76,7 +76,7 @@ func (e *editor) insertSection(offset int, text string) {
 	e.edits = append(e.edits, edit{start: offset, end: offset, text: text, rank: headerRank})
 }
 
-// removeStatements removes the lines that define an entry. Those of a table may be spread over the file.
+// removeStatements removes the lines that define an entry. The lines of a table may be spread over the file.
 func (e *editor) removeStatements(at *entry) {
 	n := at.value
 	if n.table == nil {

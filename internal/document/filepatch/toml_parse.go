@@ -11,7 +11,7 @@ import (
 type tomlTable struct {
 	// path is the table's name in a header, with a final dot. It is empty for the root.
 	path string
-	// hasHeader is set for [a], for an item of [[a]], and for the root. The node's start is then that of the header.
+	// hasHeader is set for [a], for an item of [[a]], and for the root. The node's start is then the header's start.
 	hasHeader bool
 	// prefix is set for a table of dotted keys. It precedes the names of the table's members, as in "a.b.".
 	prefix string
@@ -144,7 +144,7 @@ func (p *tomlParser) addStatement(expression *unstable.Node) error {
 	return nil
 }
 
-// addPair adds key = value to a table. It returns that table and those of the dotted key, and the value's end.
+// addPair adds key = value to a table. It returns that table and the tables of the dotted key, and the value's end.
 func (p *tomlParser) addPair(table *node, expression *unstable.Node) (tables []*node, end int, _ error) {
 	names, keyEnd := tomlKey(expression)
 	start := int(expression.Raw.Offset)

@@ -184,7 +184,7 @@ func (p *yamlParser) addItems(list *node, y *yaml.Node) {
 	}
 }
 
-// addMembers adds a mapping's own members, and then those of its merge keys that it doesn't override.
+// addMembers adds a mapping's own members, and then the members of its merge keys that it doesn't override.
 func (p *yamlParser) addMembers(object *node, y *yaml.Node) {
 	var mergeKeys []*entry
 	for pair := range slices.Chunk(y.Content, 2) {

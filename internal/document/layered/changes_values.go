@@ -22,7 +22,7 @@ var (
 )
 
 // hasSameFields reports, without parsing, that two versions of a file have the same fields of the same kinds. It is
-// false if it can't tell.
+// false if that can't be known without parsing.
 func hasSameFields(a, b document.Part) bool {
 	if IsSamePart(a, b) {
 		return true

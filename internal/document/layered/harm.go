@@ -25,7 +25,7 @@ type Harm struct {
 	// Line and Column count from 1, and are 0 if unknown. Field is a JSON pointer, or "".
 	Line, Column int
 	Field        string
-	// Text follows the place in a message. It names the effect on readers, and the remedy.
+	// Text follows the harm's location in a message. It names the effect on readers, and the remedy.
 	Text string
 	// Sources has the values that show the harm, such as the sources of a merged file.
 	Sources []document.Part
@@ -33,7 +33,7 @@ type Harm struct {
 	Occasion string
 }
 
-// String returns the place, followed by the text.
+// String returns the harm's location, followed by the text.
 func (h Harm) String() string {
 	switch {
 	case h.Key == "":
@@ -69,7 +69,7 @@ type HarmFinder struct {
 	newFields map[string]SortedKeys
 }
 
-// MaxHarms is the number of harms beyond which a HarmFinder records only violations of schemas, which nobody may force.
+// MaxHarms is the number of harms beyond which a HarmFinder records only violations of schemas, which can't be forced.
 const MaxHarms = 1000
 
 // Add records a harm, or advice if isNew is false.

@@ -78,14 +78,14 @@ func (m Merge) add(f *HarmFinder, harm Harm, isNew bool) {
 // the value that the schemas of SchemaKeys must accept, or nil if there is none. Pass that to CheckSchemas.
 func (f *HarmFinder) CheckMerge(m Merge, wantsJSON bool) []byte {
 	isUnchecked := func(source document.Part) bool {
-		// Without a channel, nothing says that anybody merges a template.
+		// Without a channel, nothing shows that any reader merges a template.
 		return f.isBroken[source.Key] || document.IsEncrypted(source.Value) || (m.IsGuess && f.IsTemplate(source.Key))
 	}
 	isRendered := len(m.After) > 1 && !m.IsPair
 	switch {
 	case slices.ContainsFunc(m.After, isUnchecked), !isRendered && !wantsJSON:
 		return nil
-	case !isRendered: // The program may read what a render couldn't merge, so only the schemas judge it.
+	case !isRendered: // The program may read what a render couldn't merge, so only the schemas check it.
 		return MergedJSON(f.Workspace, m.After, m.profileFor(m.After))
 	}
 	merged, mistake := f.merge(&f.after, m.After, wantsJSON)
@@ -136,7 +136,7 @@ func (f *HarmFinder) wasReadable(m Merge) bool {
 		return true // A single source is served without being parsed.
 	}
 	if len(m.Before) < 2 {
-		// Nothing shows that anybody merges these files. So a new overlay counts only if its base could be merged.
+		// Nothing shows that any reader merges these files. So a new overlay counts only if its base could be merged.
 		_, isMergeable := Explain(f.Workspace, m.Before, m.profileFor(m.Before))
 		return isMergeable
 	}
@@ -160,7 +160,7 @@ func (f *HarmFinder) addLostCollection(m Merge, lost document.LostField, isNew b
 var listIndex = regexp.MustCompile(`/[0-9]+\b`)
 
 // CheckSchemas applies the rule for a merged value that starts to break a schema of one of its SchemaKeys. violations
-// are those of merged, which CheckMerge has returned. validate applies the same schemas to another JSON value.
+// are the violations of merged, which CheckMerge has returned. validate applies the same schemas to another JSON value.
 func (f *HarmFinder) CheckSchemas(
 	m Merge, schemaKey string, merged []byte, violations []document.Violation, validate func([]byte) []document.Violation,
 ) {

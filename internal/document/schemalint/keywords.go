@@ -19,12 +19,12 @@ var (
 	assertions = strings.Fields(`type enum const required dependentRequired
 		minimum maximum exclusiveMinimum exclusiveMaximum multipleOf minLength maxLength pattern
 		minItems maxItems uniqueItems minContains maxContains minProperties maxProperties $ref`)
-	// keywords are those of all supported drafts.
+	// keywords lists the keywords of all supported drafts.
 	keywords = slices.Concat(applicators, schemaMaps, assertions, strings.Fields(`format
 		title description default examples deprecated readOnly writeOnly contentEncoding contentMediaType
 		$schema $id id $anchor $dynamicRef $dynamicAnchor $recursiveRef $recursiveAnchor $vocabulary $comment`))
-	// annotations are the extensions of editors, OpenAPI and chart catalogs that lack the prefix x-. Nobody expects
-	// them to check a value.
+	// annotations are the extensions of editors, OpenAPI and chart catalogs that lack the prefix x-. They aren't meant to
+	// check a value.
 	annotations = strings.Fields(`markdownDescription enumDescriptions markdownEnumDescriptions deprecationMessage
 		errorMessage patternErrorMessage defaultSnippets doNotSuggest suggestSortText allowComments allowTrailingCommas
 		fileMatch enumNames propertyOrder example externalDocs discriminator xml comment

@@ -92,7 +92,7 @@ func (l *linter) collectReferences(value any) {
 			return
 		}
 		tokens := strings.Split(target.Fragment, "/")[1:]
-		// checkSchema reaches the schemas under $defs anyway. Their names must not excuse a misplaced field.
+		// checkSchema reaches the schemas under $defs anyway. Their names must not hide a misplaced field.
 		if len(tokens) == 2 && slices.Contains(schemaMaps, tokens[0]) {
 			return
 		}

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 )
 
-// Label is what is known about bytes besides their content. The zero value suits a file on disk.
+// Label is the metadata that is known about bytes besides their content. The zero value suits a file on disk.
 type Label struct {
 	// MediaType may declare a charset.
 	MediaType string
@@ -92,7 +92,7 @@ func (l Label) isUTF8Despite(declared encoding.Encoding, data []byte) bool {
 	return (declared == charmap.Windows1252 || isStructured) && utf8.Valid(data)
 }
 
-// declaredCharset returns the charset of a media type, or nil if it has none or an unknown one.
+// declaredCharset returns the charset of a media type, or nil if it names no known charset.
 func declaredCharset(mediaType string) encoding.Encoding {
 	if !strings.Contains(mediaType, ";") {
 		return nil
@@ -135,7 +135,7 @@ func (e Encoding) decode(data []byte) (text []byte, cause string) {
 	if err == nil && !bytes.ContainsRune(text, utf8.RuneError) {
 		return text, ""
 	}
-	// Decoders replace invalid bytes with U+FFFD, which valid text may also contain. A round trip tells the two apart.
+	// Decoders replace invalid bytes with U+FFFD, which valid text may also contain. A round trip distinguishes the two.
 	if again, err := e.codec.NewEncoder().Bytes(text); err == nil && bytes.Equal(again, data) {
 		return text, ""
 	}
@@ -146,7 +146,7 @@ func (e Encoding) decode(data []byte) (text []byte, cause string) {
 	return text, fmt.Sprintf("invalid %s; save the file as UTF-8", e.Name)
 }
 
-// validPrefix returns the longest prefix of data that is UTF-8, and a cause if that is not all of data.
+// validPrefix returns the longest prefix of data that is UTF-8, and a cause if the prefix is not all of data.
 func validPrefix(data []byte) (text []byte, cause string) {
 	if utf8.Valid(data) {
 		return data, ""

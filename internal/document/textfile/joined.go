@@ -70,8 +70,8 @@ func LooksJoined(name, format, mediaType string, value []byte) bool {
 	return joinedComment.Match(line) || hasJoinedAssignments(string(line), isFromCurl)
 }
 
-// FormMistake says how a form's body, as curl sends by default, has damaged a file. It returns "" for any other value.
-// sentType is the Content-Type of the upload, and format is as for LooksJoined.
+// FormMistake says how a form's body, as curl sends by default, has corrupted a file. It returns "" for any other
+// value. sentType is the Content-Type of the upload, and format is as for LooksJoined.
 func FormMistake(name, format, sentType string, value []byte) string {
 	switch {
 	case strings.HasPrefix(sentType, "multipart/form-data") && path.Ext(name) != "":

@@ -107,7 +107,7 @@ func fromV3(old *yamlv3.Node, anchors map[*yamlv3.Node]*yaml.Node) *yaml.Node {
 	return n
 }
 
-// version12 matches the directive %YAML 1.2, with all that precedes it since the last document.
+// version12 matches the directive %YAML 1.2, with all the text that precedes it since the last document.
 var version12 = regexp.MustCompile(`(?m)((?:\A|^\.\.\.\s)(?:\s|#.*\n|%TAG.*\n)*^%YAML[ \t]+1\.)2\b`)
 
 // withVersion11 changes each %YAML 1.2 to 1.1. The library refuses the former, and reads both versions alike.

@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// diagnoseYAML turns the library's error, which may quote the text, into one that doesn't.
+// diagnoseYAML turns the library's error, which may quote the text, into an error that doesn't.
 func diagnoseYAML(text []byte, mistake *yaml.LoadError) *SyntaxError {
 	if mistake == nil { // The library gives all errors of its parser that type.
 		return &SyntaxError{Line: 1, Message: unexplainedYAML}
@@ -60,7 +60,7 @@ func offsetOfMistake(text []byte, mistake *yaml.LoadError) (offset int) {
 		return min(mistake.Mark.Index, last)
 	}
 	mark := mistake.Mark
-	// The library notices a missing colon, quote or bracket only later. The place where that part starts says more.
+	// The library notices a missing colon, quote or bracket only later. The position where that part starts says more.
 	isUnfinished := mistake.Message == noColon || mistake.Message == documentInQuotes ||
 		mark.Index >= utf8.RuneCount(text)
 	if isUnfinished && mistake.ContextMsg != "" {

@@ -36,7 +36,7 @@ type DecodeError struct {
 	Reason string
 	// Column counts characters from 1. It is 0 if unknown.
 	Column int
-	// IsLimit is set if the value exceeds a limit of the parser. Its own program may read it all the same.
+	// IsLimit is set if the value exceeds a limit of the parser. Its own program may read it anyway.
 	IsLimit bool
 	// IsOnlyRepeat is set if a file's only mistake is a name that appears twice. Many programs take its last value.
 	IsOnlyRepeat bool

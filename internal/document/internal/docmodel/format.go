@@ -32,7 +32,7 @@ func FormatByName(key string) Format {
 // the property app.env. Keys are stored with this text, so it must not change.
 const PlainValueType = "text/plain; charset=utf-8; fields=none"
 
-// NamedFormat returns the format that a source's name implies, or "" if its media type says that it is no file.
+// NamedFormat returns the format that a source's name implies, or "" if its media type says that it is not a file.
 func NamedFormat(source Part) Format {
 	if source.MediaType == PlainValueType {
 		return ""
@@ -52,7 +52,7 @@ func FormatOf(source Part) Format {
 	return NamedFormat(source)
 }
 
-// LabelOf returns what decides the encoding of a source, besides its bytes.
+// LabelOf returns the metadata that decides the encoding of a source, besides its bytes.
 func LabelOf(source Part) textfile.Label {
 	return textfile.Label{MediaType: source.MediaType, IsProperties: FormatOf(source) == Properties}
 }

@@ -11,7 +11,7 @@ const (
 
 // MemoryToScanYAML estimates the memory of the tokens that the YAML scanner holds back while they may be a name. It
 // does so up to a closing bracket, which in JSON is the end of the file, and for any run of tokens without punctuation.
-// Ordinary YAML needs none.
+// Ordinary YAML needs no such memory.
 func MemoryToScanYAML(text []byte) int64 {
 	count := func(text []byte, marks string) (n int64) {
 		for i := range len(marks) {

@@ -81,7 +81,7 @@ func (m *matcher) matchEnds() {
 }
 
 // matchBy pairs the free items with equal keys, in order. It skips a key that the lists have unequally often,
-// because it can't tell which of those items remained.
+// because it can't determine which of those items remained.
 func (m *matcher) matchBy(key func(Item) string) {
 	inOld, inNext := map[string][]int{}, map[string][]int{}
 	for i, item := range m.old {

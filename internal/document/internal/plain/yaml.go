@@ -52,7 +52,7 @@ func (d *YAMLDecoder) documents(value []byte) (documents []any, count int, err e
 	err = EachYAMLDocument(value, func(root *yaml.Node) error {
 		document, err := d.value(root.Content[0], 0)
 		count++
-		// An explicit null has a text, such as "null" or "~". An empty document has none.
+		// An explicit null has a text, such as "null" or "~". An empty document has no text.
 		if document != nil || root.Content[0].Value != "" {
 			documents = append(documents, document)
 		}
@@ -182,7 +182,7 @@ func (s *LongScalars[T]) Get(n *yaml.Node, compute func() T) T {
 	return result
 }
 
-// setLine gives a line to a DecodeError that has none.
+// setLine gives a line to a DecodeError that has no line.
 func setLine(err error, line int) {
 	if err == nil {
 		return

@@ -13,7 +13,7 @@ import (
 )
 
 // To undo one revision of a list, a revert must find the revision's items in the current list. Their positions
-// may have changed, so this file matches items by what they contain. It compares two versions, left and right. i
+// may have changed, so this file matches items by their content. It compares two versions, left and right. i
 // indexes the left list, and j the right one.
 
 // pairing says which items of two versions of a list are the same item.
@@ -72,7 +72,7 @@ func (p *pairing) pairByContent() {
 			free[left[i]] = moved[1:]
 		}
 	}
-	// Only their neighbours tell equal items apart, such as the two 2s in [--min, 2, --max, 2]. The partner of
+	// Only their neighbours distinguish equal items, such as the two 2s in [--min, 2, --max, 2]. The partner of
 	// such an item is therefore certain only if the number of equal items is unchanged, and the item still
 	// follows the same neighbour.
 	inLeft, inRight := threeway.PositionsOf(left), threeway.PositionsOf(right)
@@ -164,8 +164,8 @@ var (
 	scopingField = regexp.MustCompile(`^(?i:kind|namespace)$`)
 )
 
-// nameOf returns the fields that name an item as one text, or "" if it has none. The documents of a file are
-// matched like the items of a list. A document's name includes its Spring profiles, even if it has none, so it
+// nameOf returns the fields that name an item as one text, or "" if it has no such fields. The documents of a file are
+// matched like the items of a list. A document's name includes its Spring profiles, even if it has no profile, so it
 // is never "".
 func nameOf(item *tree.Node) string {
 	if item.Kind != tree.KindObject {

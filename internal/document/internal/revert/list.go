@@ -94,7 +94,7 @@ func (l *listRevert) revertItem(i int, hasNewItems bool) error {
 		return nil // The revision didn't touch the item.
 	}
 	if l.afterVsCurrent.ambiguous[i] {
-		return ambiguousItem(l.path) // The item can't be told from its duplicates.
+		return ambiguousItem(l.path) // The item can't be distinguished from its duplicates.
 	}
 	if currentIndex == threeway.NoMatch {
 		if hasNewItems {

@@ -91,7 +91,7 @@ type fileRevert struct {
 	parts     threeway.Versions[docmodel.Part]
 	// readAs has the key and the media type with which each version is parsed.
 	readAs docmodel.Part
-	// texts end in a newline, so that the last line is like any other.
+	// texts end in a newline, so that the last line needs no special case.
 	texts threeway.Versions[string]
 	// keepsAliases parses a YAML alias as its name instead of expanding it. Only mergeAsWritten sets it.
 	keepsAliases bool

@@ -298,7 +298,7 @@ func (s *Summary) compareItems(path string, old, next []*tree.Node) {
 	}
 	origins := originsOfItems(oldHashes, nextHashes)
 	kept := slices.DeleteFunc(slices.Clone(origins), func(i int) bool { return i == absent })
-	// Walk both lists in order if no item moved, or if duplicates make it impossible to tell which one did.
+	// Walk both lists in order if no item moved, or if duplicates make it impossible to determine which one did.
 	if slices.IsSorted(kept) || repeatsAnItem(oldHashes) || repeatsAnItem(nextHashes) {
 		align(oldHashes, nextHashes, comparePair)
 		return

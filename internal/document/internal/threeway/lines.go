@@ -18,7 +18,7 @@ type lineRevert struct {
 	// positions maps the text of a line to the indexes at which it occurs, for each version.
 	positions Versions[map[string][]int]
 	// anchors has, for each index of After, the nearest unique non-blank line above it, or NoMatch. The anchor,
-	// such as a section's heading, tells which block a repeated line like "enabled = true" belongs to.
+	// such as a section's heading, shows which block a repeated line like "enabled = true" belongs to.
 	anchors []int
 }
 
@@ -126,7 +126,7 @@ func (l *lineRevert) isAmbiguous(e edit) bool {
 		return true // The anchor has moved, and left the edit's lines behind.
 	}
 	if slices.ContainsFunc(l.after[e.start:e.end], l.isUnique) {
-		return false // A unique line identifies the place by itself.
+		return false // A unique line identifies the position by itself.
 	}
 
 	// The edited lines repeat, so only their distance from the anchor identifies them.

@@ -24,7 +24,7 @@ var (
 // Strategy is one way to merge the texts of a file with fields. It may be wrong, so the caller parses the result.
 type Strategy func(Versions[string]) (text string, merges bool)
 
-// Strategies returns the strategies in the order to try them. The first ones keep whole lines. The place of a
+// Strategies returns the strategies in the order to try them. The first ones keep whole lines. The position of a
 // restored insertion can be ambiguous, so each strategy appears twice, once for each choice.
 func Strategies(isJSON bool, lineMap LineMap) []Strategy {
 	const undoFirst, laterFirst = false, true

@@ -19,20 +19,20 @@ type Cache struct {
 	nodes       int
 }
 
-// sourceID has all that decides a source's trees.
+// sourceID has all the inputs that decide a source's trees.
 type sourceID struct {
 	format    docmodel.Format
 	mediaType string
 	digest    [sha256.Size]byte
 }
 
-// parsedSource has what one source adds to a forest.
+// parsedSource has the trees that one source adds to a forest.
 type parsedSource struct {
 	id sourceID
 	Forest
 }
 
-// Parse is Forest.Parse, but copies the trees of a known source. A nil Cache knows none.
+// Parse is Forest.Parse, but copies the trees of a known source. A nil Cache knows no source.
 func (c *Cache) Parse(f *Forest, w docmodel.Runner, source *docmodel.Part, splitsAt SplitRule) error {
 	if c == nil || docmodel.IsFlat(docmodel.FormatOf(*source)) {
 		return f.Parse(w, source, splitsAt)

@@ -29,7 +29,7 @@ func (doc *Document) CompareConditionRules() (first *Node, differ bool) {
 // IsConditional reports whether a document depends on a profile.
 func IsConditional(doc *Document) bool { return len(doc.AllConditions()) > 0 }
 
-// AllConditions returns every field that ties the document to profiles, even one that a later line repeats. Only
+// AllConditions returns every field that ties the document to profiles, even a field that a later line repeats. Only
 // YAML and properties, the formats of Spring Boot, have conditions.
 func (doc *Document) AllConditions() []*Node {
 	if !docmodel.HasProfiles(doc.Format) {

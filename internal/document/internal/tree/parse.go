@@ -100,7 +100,7 @@ func (p *parser) parse(text []byte) (err error) {
 	return err
 }
 
-// noteRepeat records a name that appears twice. The parser goes on, so that the name can't hide a worse mistake.
+// noteRepeat records a name that appears twice. The parser continues, so that the name can't hide a worse mistake.
 func (p *parser) noteRepeat(line int, name string) {
 	if p.repeat == nil {
 		p.repeat = docmodel.RepeatedName(line, name)

@@ -12,7 +12,7 @@ import (
 // minMemoryLimit catches a limit whose unit was forgotten.
 const minMemoryLimit = 64 << 20
 
-// memoryLimit returns the limit that --memory-limit selects, or 0 for none.
+// memoryLimit returns the limit that --memory-limit selects, or 0 for no limit.
 func memoryLimit(flag string) (int64, error) {
 	text := strings.TrimSpace(flag)
 	switch text {

@@ -37,7 +37,7 @@ func follow(ctx context.Context) error {
 		Endpoints: []string{os.Getenv("CONCLAVE_ENDPOINT")},
 		TokenFile: os.Getenv("CONCLAVE_CLIENT_TOKEN_FILE"),
 		TLS:       client.TLSFiles{CA: os.Getenv("CONCLAVE_CA")},
-		Attempts:  3, // Follow goes on after them. With fewer than the default, it logs an outage sooner.
+		Attempts:  3, // Follow continues after them. With fewer than the default, it logs an outage sooner.
 	})
 	if err != nil {
 		return err

@@ -35,7 +35,7 @@ func ParseRecipients(keys []string) (Recipients, error) {
 	return all, nil
 }
 
-// ReadIdentities reads a file that age-keygen wrote. An empty name gives none.
+// ReadIdentities reads a file that age-keygen wrote. An empty name gives no identities.
 func ReadIdentities(name string) (Identities, error) {
 	if name == "" {
 		return nil, nil

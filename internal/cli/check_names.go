@@ -120,7 +120,8 @@ func (n nameCheck) checkChannel(field, namespace, name string) error {
 	return nil
 }
 
-// lacks reports whether a ConfigSet of the input owns a key or a folder, and has no key that is or lies in it.
+// lacks reports whether a ConfigSet of the input owns a key or a folder, and has neither that key nor a key in that
+// folder.
 func (n nameCheck) lacks(namespace, name string) (isOwned bool) {
 	byPrefix := n.in(namespace).keysByPrefix
 	for end := range len(name) + 1 {

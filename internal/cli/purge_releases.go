@@ -106,7 +106,7 @@ func reportRetainedData(ctx context.Context, env *command.Env, c *client.Client,
 		return nil
 	}
 	for _, ch := range channels {
-		// A channel stores free text in two places: in its last rollout, and in Held, the reason why it serves
+		// A channel stores free text in two fields: in its last rollout, and in Held, the reason why it serves
 		// nothing.
 		if ch.Rollout != nil || ch.Held != "" {
 			env.Notef("channel %s keeps its last message, reasons and names, which may quote a value; "+
@@ -160,7 +160,7 @@ func suggestRollouts(
 		fmt.Fprintf(&step, "Channel %s serves %s. Roll out the new value first: ", ch.Name, strings.Join(served, " and "))
 		fmt.Fprintf(&step, "{conclave} rollout start %s %s%s", namespace, ch.Name, command.ConnectionFlags(env))
 		// Add a flag such as "--check smoke=" for each health check that the channel requires. CheckAdvice below
-		// tells the user to fill in the commands.
+		// asks the user to fill in the commands.
 		step.WriteString(rollouts.BlankCheckFlags(ch))
 		hasChecks = hasChecks || len(ch.Policy.Checks) > 0
 		steps = append(steps, step.String())
@@ -174,7 +174,7 @@ func suggestRollouts(
 	return steps
 }
 
-// servedReleases returns those of the releases that are a channel's stable release, or that it is rolling out.
+// servedReleases returns the given releases that are a channel's stable release, or that it is rolling out.
 func servedReleases(ch *client.Channel, releases []string) (served []string) {
 	running := ch.Rollout != nil && ch.Rollout.State == client.RolloutRunning
 	for _, name := range releases {

@@ -176,8 +176,8 @@ func printDocument(
 	})
 }
 
-// explainDocument prints the key that each field of the document comes from. The revision and the writer are those
-// of the key's last write, which may have changed another field.
+// explainDocument prints the key that each field of the document comes from. The revision and the writer belong to the
+// key's last write, which may have changed another field.
 func explainDocument(
 	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions,
 ) error {

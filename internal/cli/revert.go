@@ -75,7 +75,8 @@ func (e *previewConflictError) Is(target error) bool { return target == client.E
 
 const revertAdvice = "Revert the later change first, unless it already undid this one. Find it with: {conclave} log NAMESPACE"
 
-// prunedRevertAdvice also covers a revision of which the archive has only some keys, and which can't be reverted.
+// prunedRevertAdvice is the advice for a pruned revision. It also covers a revision of which the archive has only some
+// keys, and which can't be reverted.
 const prunedRevertAdvice = `A single key may still have its earlier value. Look with: {conclave} history NAMESPACE KEY
 Otherwise only a backup has the earlier values. See: {conclave} backup restore --help`
 
@@ -150,7 +151,7 @@ func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error
 	return env.ShowWrite(result, result.Revision)
 }
 
-// sendRevert has the node revert the revision. The node refuses if there is any conflict, even one that merges.
+// sendRevert has the node revert the revision. The node refuses if there is any conflict, even a conflict that merges.
 func sendRevert(
 	ctx context.Context, env *command.Env, c *client.Client, opts *revertOptions, revision uint64,
 ) (*client.RevertResult, error) {

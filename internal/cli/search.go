@@ -80,7 +80,7 @@ type searchRun struct {
 	matches []searchMatch
 	// partial lists the namespaces of which the caller may not read all keys.
 	partial []string
-	// gaps has the names of what wasn't fully searched. Each is a namespace, a slash and a key or channel.
+	// gaps has the names of the parts that weren't fully searched. Each is a namespace, a slash and a key or channel.
 	gaps map[searchGap]map[string]bool
 
 	// The other fields describe the namespace that is being searched.
@@ -193,7 +193,7 @@ func (r *searchRun) searchChannels(ctx context.Context, namespace, scope string)
 	return nil
 }
 
-// searchRelease searches the part of the release in place that lies within scope.
+// searchRelease searches the part of the release in place that is within scope.
 func (r *searchRun) searchRelease(ctx context.Context, place searchMatch, scope string) error {
 	release, err := withTimeout(ctx, r.env, func(ctx context.Context) (*client.Release, error) {
 		return r.client.Release(ctx, place.Namespace, place.Release, client.ReleaseOptions{Prefix: scope})

@@ -52,7 +52,7 @@ func (set *DeclaredSet) expand(declared []declaredEnvironment) (consumers []Cons
 	return consumers, nil
 }
 
-// allKeys returns the full keys that the ConfigSet writes, including those of its Secrets and imports.
+// allKeys returns the full keys that the ConfigSet writes, including the keys of its Secrets and imports.
 func (set *DeclaredSet) allKeys() []string {
 	keys := slices.Clone(set.SecretKeys)
 	for _, item := range set.Items {

@@ -12,7 +12,7 @@ type Consumer struct {
 	// Namespace is the store namespace. It is empty if the manifest names no namespace.
 	Namespace string
 	// Layers are the folders that it merges, the base first, such as base/ and prod/. A resource that reads only
-	// one prefix has none.
+	// one prefix has no layers.
 	Layers []string
 	// Prefix is a ConfigChannel's spec.prefix, or an export's source.prefix.
 	Prefix string

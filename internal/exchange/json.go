@@ -14,7 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/document/textfile"
 )
 
-// eachRecord visits each top-level JSON value, or each element of one that is an array,
+// eachRecord visits each top-level JSON value, or each element of a value that is an array,
 // with its "name:line". jsontext refuses duplicate names and unpaired surrogates, which
 // encoding/json accepts silently. It limits the depth to 10,000.
 func eachRecord(text []byte, name string, visit func(record []byte, origin string) error) error {

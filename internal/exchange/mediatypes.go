@@ -42,7 +42,7 @@ func TypeByExtension(name string) (mediaType string, known bool) {
 	return "", false
 }
 
-// GuessType returns the media type for a new key whose source has none.
+// GuessType returns the media type for a new key whose source has no media type.
 func GuessType(key string, value []byte) string {
 	if mediaType, known := TypeByExtension(key); known {
 		return mediaType
@@ -54,7 +54,7 @@ func GuessType(key string, value []byte) string {
 }
 
 // fieldType returns the media type for a text that is a field of an imported file. That is usual, unless the field's
-// name would make the store take it for a file, as with app.env or headers.json.
+// name would make the store treat it as a file, as with app.env or headers.json.
 func (s *Source) fieldType(key, usual string) string {
 	if HasSyntax(s.prefix+key, "") {
 		return document.PlainValueType

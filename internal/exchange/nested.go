@@ -22,7 +22,7 @@ func (s *Source) readNested(text []byte, name string) error {
 		return nestedError(text, name, mediaType, err)
 	}
 	object, isObject := root.(map[string]any)
-	// The decoder returns several YAML documents as a list. A "---" tells that case from a real list.
+	// The decoder returns several YAML documents as a list. A "---" distinguishes that case from a real list.
 	if _, isList := root.([]any); isList && mediaType == yamlType && documentMarker.Match(text) {
 		return fmt.Errorf("%s: --format nested needs one document with an object at the top; "+
 			"select among several with --profile, or store the file whole with conclave put", name)

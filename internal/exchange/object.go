@@ -30,7 +30,7 @@ func ObjectAsJSON(name string, data []byte, limit int) ([]byte, error) {
 	return json.Marshal(root)
 }
 
-// documentType tells JSON from YAML by the file's name, or else by its first characters.
+// documentType distinguishes JSON from YAML by the file's name, or else by its first characters.
 func documentType(text []byte, name string) string {
 	if mediaType, _ := TypeByExtension(name); textfile.SyntaxOf(mediaType) != textfile.Other {
 		return mediaType

@@ -24,7 +24,7 @@ const (
 type Item struct {
 	Key   string
 	Value []byte
-	// Type is the media type, or empty if the source has none.
+	// Type is the media type, or empty if the source has no media type.
 	Type string
 	// Revision is the key's revision, in an export.
 	Revision uint64

@@ -8,7 +8,7 @@ import (
 )
 
 // SourceDigest is a hash of a ConfigSet's ConfigMaps and Secrets. The operator writes it to the status, and
-// "conclave wait" computes it too, to tell a current status from a stale one.
+// "conclave wait" computes it too, to distinguish a current status from a stale one.
 type SourceDigest struct{ hash hash.Hash }
 
 // NewSourceDigest returns the digest of no sources.

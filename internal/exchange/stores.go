@@ -64,7 +64,7 @@ func (s *Source) readEtcd(text []byte, name string) error {
 				return err
 			}
 		}
-		// etcd omits empty values, so a listing made with --keys-only looks like one whose values are all empty.
+		// etcd omits empty values, so a listing made with --keys-only looks like a listing whose values are all empty.
 		// Importing it by mistake would empty the keys. Accept it only if the user named the format, rather than
 		// having it detected.
 		if keysOnly && s.formatDetected {

@@ -19,7 +19,7 @@ import (
 //
 // A refused handshake doesn't show which of the two clusters the user wants. A member therefore keeps running,
 // and reports the peer (cluster.UnknownPeers). The only exception is a sole initial member, which stops. The price
-// is that several initial members that all lose their disks serve an empty store until somebody stops them.
+// is that several initial members that all lose their disks serve an empty store until an admin stops them.
 
 // handleWrongMember implements transport.Options.OnWrongMember. The transport calls it concurrently.
 func (n *node) handleWrongMember(hello wire.Hello) {

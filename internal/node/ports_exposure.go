@@ -25,7 +25,8 @@ func (o *Options) isManaged() bool { return o.OperatorTokenFile != "" && o.Disco
 type plaintextPort struct{ flag, address, tlsFlag string }
 
 // plaintextPorts returns the exposed ports without TLS, or nil if the admin has accepted them. The HTTP port doesn't
-// count beside an HTTPS port, because it then refuses tokens, and serves only what rules allow to anybody.
+// count if there is also an HTTPS port, because it then refuses tokens, and serves only what rules allow to anonymous
+// callers.
 func (n *node) plaintextPorts() (ports []plaintextPort) {
 	o, listening := &n.options, n.ports.Addresses()
 	if o.Insecure || o.isManaged() {
@@ -93,7 +94,7 @@ func (n *node) checkFormation(ctx context.Context) error {
 	}
 	discovering, cancel := context.WithTimeout(ctx, discoveryTimeout)
 	defer cancel()
-	// An error leaves no peer to ask, and the refusal stands.
+	// An error leaves no peer to ask, and the rejection stands.
 	peers, _ := discoverPeers(discovering, o, nil)
 	self := transport.Options{
 		Member:    badgerlog.NewMemberID(),

@@ -9,7 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 
-// recoverAtStart replaces a cluster that has lost its quorum for good. RecoverFrom is the lost cluster's ID, and
+// recoverAtStart replaces a cluster that has lost its quorum permanently. RecoverFrom is the lost cluster's ID, and
 // RecoverMember names the survivor: the node whose data the new cluster starts from. Without them it does
 // nothing.
 //

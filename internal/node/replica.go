@@ -52,7 +52,7 @@ func (n *node) runReplica(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Record whether this member was ever in the cluster, to tell a removal from a wait to be added.
+	// Record whether this member was ever in the cluster, to distinguish a removal from a wait to be added.
 	for i := range state.Memberships {
 		n.observeMembership(&state.Memberships[i].Membership)
 	}

@@ -79,7 +79,7 @@ func (n *node) loadBackup(from *backup.Reader) (*config.State, error) {
 		return nil, adminerror.InvalidChange("the backup is from cluster %s; give the new cluster another --cluster-id",
 			n.options.ClusterID)
 	}
-	// Check the size twice: the header's figure before loading, and the actual size afterwards.
+	// Check the size twice: the header's value before loading, and the actual size afterwards.
 	if err := n.checkBackupMemory(from.Header.StateBytes); err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ import (
 // in-memory snapshot.
 
 const (
-	// checksumPeriod is the period of the checksum. At most two periods lie between two checksums.
+	// checksumPeriod is the period of the checksum. At most two periods pass between two checksums.
 	checksumPeriod = 12 * time.Hour
 	// checksumVersion is the raft.StateHash.Version of a checksum. Its high bit separates it from
 	// config.HashVersion. Raise it if a release encodes the same state in other bytes.

@@ -13,7 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// Members compare hashes of their states to detect one that has diverged. There are two kinds. The state updates
+// Members compare hashes of their states to detect a state that has diverged. There are two kinds. The state updates
 // its chained hash with every entry, so that hash costs nothing extra, and is compared every hashPeriod. The
 // checksum reads the whole state (state_checksum.go), and has the much longer checksumPeriod.
 //
@@ -165,7 +165,7 @@ func hashOf(v *config.View) admin.StateHash {
 	return admin.StateHash{Index: v.Index, Version: v.HashVersion, Hash: hex.EncodeToString(v.Hash[:])}
 }
 
-// forStatus returns the recent hashes, followed by the hash of the current view if that is newer.
+// forStatus returns the recent hashes, followed by the hash of the current view if the view is newer.
 func (h *stateHashes) forStatus(current *config.View) []admin.StateHash {
 	h.mu.Lock()
 	defer h.mu.Unlock()

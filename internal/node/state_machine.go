@@ -143,7 +143,7 @@ func (m machine) Check() (hashes []raft.StateHash, stuck bool) {
 	return m.hashes.takeUnreported(), m.state.Fault() != nil
 }
 
-// commandOf returns the command that an entry holds, nil when it holds none.
+// commandOf returns the command that an entry holds, nil when it holds no command.
 func commandOf(e *raft.Entry) []byte {
 	if e.Kind != raft.EntryCommand {
 		return nil

@@ -40,14 +40,15 @@ func (n Need) coveredBy(key string) bool {
 // grantedBy reports whether a rule gives its subjects the permission n.
 func (n Need) grantedBy(rule *Rule) bool { return Grant{May: rule.May, Keys: rule.Keys}.Covers(n) }
 
-// overlaps reports whether n lies inside a sensitive prefix, or is a wider prefix that contains it.
+// overlaps reports whether n is inside a sensitive prefix, or is a wider prefix that contains it.
 func (n Need) overlaps(sensitive string) bool {
 	needsPrefix := n.Prefix || n.Name == ""
 	return n.concernsKeys() &&
 		(strings.HasPrefix(n.Name, sensitive) || (needsPrefix && strings.HasPrefix(sensitive, n.Name)))
 }
 
-// concernsKeys is false for the permissions that apply to a namespace itself.
+// concernsKeys reports whether a permission applies to keys. It is false for the permissions that apply to a namespace
+// itself.
 func (n Need) concernsKeys() bool { return n.Right != Settings && n.Right != Access }
 
 // Decision is the result of authorizing one Need.

@@ -10,10 +10,10 @@ import (
 
 // The operator marks the rules that a RaftCluster declares, so that it can remove them when their declaration goes,
 // even from a restored backup. The mark is one more rule, for markSubject, whose keys hold a digest of each declared
-// rule. A rule that somebody adds, edits or copies from another namespace has no digest there, and counts as manual.
+// rule. A rule that a user adds, edits or copies from another namespace has no digest there, and counts as manual.
 //
-// A field of Rule would need a new feature level, which an upgraded store lacks until its admin gives up the way
-// back. Members and clients of every release keep a rule. docs/contribute/formats.md has the mark's frozen format.
+// A field of Rule would need a new feature level, which an upgraded store lacks until its admin gives up the downgrade.
+// Members and clients of every release keep a rule. docs/contribute/formats.md has the mark's frozen format.
 
 const (
 	markSubject = "user:declared-in-raftcluster"

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Policy holds all access documents at one revision. The zero value has none, so everything is open. Callers
+// Policy holds all access documents at one revision. The zero value has no documents, so everything is open. Callers
 // must not modify a document that a Policy holds.
 type Policy struct {
 	documents map[string]*Document

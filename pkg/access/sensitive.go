@@ -8,7 +8,7 @@ import (
 )
 
 // A sensitive prefix marks keys that hold secrets. Their access rules are enforced in every mode, an equal or wider
-// rule for Anonymous doesn't cover them, and a header tells clients to hide their values.
+// rule for Anonymous doesn't cover them, and a header asks clients to hide their values.
 
 // MaxSensitive limits the sensitive prefixes of one namespace.
 const MaxSensitive = 16

@@ -41,7 +41,7 @@ type Purged = mvcc.Purged
 // rewritten up to that revision, so too low a result would report the erasure too early.
 //
 // The store records only its last purge of any namespace, in Purged.Revision. That is a valid bound, but every
-// purge of another namespace raises it. So PurgeOf lowers it with what is left of the namespace's history.
+// purge of another namespace raises it. So PurgeOf lowers it using the namespace's remaining history.
 func (v *View) PurgeOf(namespace string) uint64 {
 	// floor is the namespace's oldest readable revision. History still holds its revisions from retained.First to
 	// retained.Last.
@@ -50,8 +50,8 @@ func (v *View) PurgeOf(namespace string) uint64 {
 	// and pruning then drops the revisions up to and including 40.
 	floor := v.Floor(namespace)
 	retained, hasHistory := v.historyByNamespace.Get(namespace)
-	// A purge is itself a revision of its namespace. If history has none left, 50 was pruned too, which raised the
-	// floor to at least 50. A floor of 0 means that no history was ever removed.
+	// A purge is itself a revision of its namespace. If history has no such revision left, 50 was pruned too, which raised
+	// the floor to at least 50. A floor of 0 means that no history was ever removed.
 	if !hasHistory || floor == 0 {
 		return min(v.Purged.Revision, floor)
 	}
@@ -67,7 +67,7 @@ func (v *View) PurgeOf(namespace string) uint64 {
 // LastRemoval returns the last revision that may have removed data from a namespace without leaving a copy in its
 // history. That happens when history is pruned, or a release, a schema, access rules or a channel's record is
 // deleted or replaced. The log and snapshots on disk may hold the old text until a purge at or after that revision,
-// so the API's purge status uses the result to tell whether another purge is needed.
+// so the API's purge status uses the result to determine whether another purge is needed.
 func (v *View) LastRemoval(namespace string) uint64 {
 	last := v.Floor(namespace)
 	retained, ok := v.historyByNamespace.Get(namespace)

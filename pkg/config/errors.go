@@ -111,7 +111,7 @@ type InvalidError = input.InvalidError
 
 // ConflictError describes a failed precondition. It is an ErrConflict.
 //
-// Current is the key's modification revision, or 0 if it is absent. Revision is the store's.
+// Current is the key's modification revision, or 0 if it is absent. Revision is the store's revision.
 type ConflictError = model.ConflictError
 
 // PrunedError says where history starts. It is an ErrPruned.

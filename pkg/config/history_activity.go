@@ -315,6 +315,6 @@ func (v *View) RevisionIn(namespace string, t time.Time) (uint64, error) {
 //
 // Kinds has one or more of started, retried, waiting, approved, completed, withdrawn, undone,
 // halted, held and policy, or else schema or access. Channel, Prefix and Layers say where; see the
-// method Prefixes. Rollout is the revision that started the rollout of Release, and Stable the
-// stable release afterwards. Cause says why, and Policy how the policy changed.
+// method Prefixes. Rollout is the revision that started the rollout of Release. Stable is the
+// stable release afterwards. Cause says why, and Policy says how the policy changed.
 type Event = channel.Event

@@ -67,7 +67,7 @@ func (v *View) Diff(namespace string, o DiffOptions) (DiffPage, error) {
 	size := 0       // the bytes of the page's values
 	equalKeys := 0  // the keys that didn't differ
 	last := o.After // the last key that was compared
-	// Between two revisions, the journal can tell which keys changed. A release may be older than the journal,
+	// Between two revisions, the journal can show which keys changed. A release may be older than the journal,
 	// so a diff with a release compares all keys of both sides.
 	var keys iter.Seq[string]
 	if o.FromRelease == "" && o.ToRelease == "" {
@@ -142,8 +142,8 @@ func (v *View) Unchanged(namespace string, prefixes []string, keyCounts []int, s
 	if changed, known := v.journalChanges(namespace, prefixes, since, steps); known {
 		return !changed
 	}
-	// The journal couldn't tell. A key that was put and still exists has an entry newer than since. Without such
-	// an entry, keys can only have been deleted, which lowers their number.
+	// The journal didn't show the changed keys. A key that was put and still exists has an entry newer than since. Without
+	// such an entry, keys can only have been deleted, which lowers their number.
 	for i, n := range keyCounts {
 		if !v.hasOnlyOlder(namespace, prefixes[i], n, since) {
 			return false

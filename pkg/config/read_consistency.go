@@ -136,7 +136,7 @@ var ErrSessionLost = errors.New("the store was restored or recovered")
 // store has passed seen even if it lacks that write.
 //
 // A restore keeps history, which shows the skipped revisions. A recovery starts history again after the jump. So
-// seen also counts as lost if it lies at least half a jump before v.storeFloor, the start of history.
+// seen also counts as lost if it is at least half a jump before v.storeFloor, the start of history.
 func (v *View) checkSession(seen uint64) error {
 	err := v.checkSkipped(seen)
 	if seen != 0 && seen+mvcc.RevisionGap/2 <= v.storeFloor {

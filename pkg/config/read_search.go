@@ -131,8 +131,8 @@ func (m *matcher) contains(value []byte) bool {
 	}
 }
 
-// fillWindow appends the case-folded start of value to window, until that has foldWindowBytes. rest is what
-// is left of value.
+// fillWindow appends the case-folded start of value to window, until window has foldWindowBytes. rest is the remainder
+// of value.
 func fillWindow(window, value []byte) (filled, rest []byte) {
 	for len(value) > 0 && len(window) < foldWindowBytes {
 		if c := value[0]; c < utf8.RuneSelf {

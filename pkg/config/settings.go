@@ -50,7 +50,7 @@ type PutSettings struct {
 type PutNamespaceSettings struct {
 	Namespace string
 	NamespaceSettings
-	// If is a precondition on the settings' revision, which is 0 while the namespace has none.
+	// If is a precondition on the settings' revision, which is 0 while the namespace has no settings.
 	// A failed one gives ErrConflict.
 	If Precondition
 }

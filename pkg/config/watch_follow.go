@@ -94,14 +94,14 @@ func (f *Follower) Next() (r *Revision, whole bool, err error) {
 	quarantined := err != nil
 	stateReplaced := !f.Continues(view)
 	if quarantined || stateReplaced || f.foreign {
-		// What the client has seen may be wrong, and a PrunedError makes it read the state again.
+		// The data that the client has seen may be wrong, and a PrunedError makes it read the state again.
 		return nil, false, &PrunedError{Oldest: view.Floor(notify.NamespaceOf(f.scope))}
 	}
 	return f.read(view)
 }
 
 // renewSubscription subscribes at the hub, or replaces a topic that has fired. If the follower was at the
-// end, the topic also tells how far nothing changed in scope: to UnchangedUpTo if it has fired, and
+// end, the topic also shows how far nothing changed in scope: to UnchangedUpTo if it has fired, and
 // otherwise to the hub's last delivery. The cursor skips those revisions without reading them.
 func (f *Follower) renewSubscription() {
 	hub := &f.store.state.hub

@@ -75,7 +75,7 @@ func (h *hashList) add(s StateHash) {
 	}
 	*h = slices.Insert(*h, i, s)
 	// If a limit is exceeded, evict the oldest hash of this version. A search for index 0 finds that hash. The
-	// version has too many hashes if the one that lies hashesKept places later still belongs to it.
+	// version has too many hashes if the one that is hashesKept positions later still belongs to it.
 	oldest, _ := h.find(hashKey{version: s.Version})
 	surplus := oldest + hashesKept
 	versionFull := surplus < len(*h) && (*h)[surplus].Version == s.Version

@@ -76,7 +76,7 @@ func (r *Raft) hasCommittedInTerm() bool {
 // countTimeout records that an election timeout has passed.
 func (b *campaignBackoff) countTimeout() { b.remainingTimeouts = max(b.remainingTimeouts-1, 0) }
 
-// restartWait starts a running wait anew, once per term, when the candidate's sync has ended and the voters' syncs
+// restartWait restarts a running wait, once per term, when the candidate's sync has ended and the voters' syncs
 // begin. Each of the two syncs thus gets the whole wait.
 func (b *campaignBackoff) restartWait() {
 	if b.isWaiting() && !b.restarted {

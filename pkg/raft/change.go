@@ -38,7 +38,7 @@ const (
 )
 
 // ChangeMembership asks the leader for a change. A later Ready's Results has the index and
-// term of the entry that starts the change, or the reason for a refusal.
+// term of the entry that starts the change, or the reason for a rejection.
 //
 // Adding or removing a learner takes one entry. A change of voters uses joint consensus
 // (section 6) and takes two. After the first, decisions need majorities of both the old and
@@ -100,7 +100,7 @@ func (r *Raft) planChange(change Change) (Membership, Reason) {
 	}
 }
 
-// planAddLearner returns m with a new learner, or the reason for a refusal.
+// planAddLearner returns m with a new learner, or the reason for a rejection.
 func planAddLearner(m *Membership, member Member) (Membership, Reason) {
 	if member.ID == NoMember || member.Name == "" || member.Address == "" ||
 		len(member.Name)+len(member.Address) > maxMemberBytes {
@@ -119,7 +119,7 @@ func planAddLearner(m *Membership, member Member) (Membership, Reason) {
 	return next, ReasonNone
 }
 
-// planPromote returns the joint configuration that makes a learner a voter, or the reason for a refusal.
+// planPromote returns the joint configuration that makes a learner a voter, or the reason for a rejection.
 func (r *Raft) planPromote(m *Membership, id MemberID) (Membership, Reason) {
 	if m.IsVoter(id) {
 		return Membership{}, ReasonAlreadyMember
@@ -160,7 +160,7 @@ func (r *Raft) checkPromotion(p *progress) Reason {
 	}
 }
 
-// planRemove returns the configuration that removes a member, or the reason for a refusal. For a voter, that
+// planRemove returns the configuration that removes a member, or the reason for a rejection. For a voter, that
 // configuration is joint.
 func planRemove(m *Membership, id MemberID) (Membership, Reason) {
 	next := m.clone()

@@ -26,8 +26,8 @@ const (
 // tick. It extends the default timeouts only for a single entry of more than 1 MiB.
 const slowLinkBytesPerTick = 2500
 
-// diskReason returns what a heartbeat reply reports about this member's disk: ReasonDiskFull, ReasonOverloaded
-// while it is freeing space or has any unfinished write, or else ReasonNone.
+// diskReason returns the reason that a heartbeat reply reports about this member's disk: ReasonDiskFull,
+// ReasonOverloaded while it is freeing space or has any unfinished write, or else ReasonNone.
 func (r *Raft) diskReason() Reason {
 	isWriting := slices.ContainsFunc(r.out.pending, func(w pendingWrite) bool { return w.needsDisk })
 	switch {

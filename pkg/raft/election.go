@@ -57,7 +57,7 @@ func (r *Raft) hasVote() bool {
 }
 
 // checkCandidateLog returns ReasonNone if a candidate's log is up to date (section 5.4.1). Otherwise it returns
-// ReasonLogBehind, and records the refusal for learnerMustCampaign.
+// ReasonLogBehind, and records the rejection for learnerMustCampaign.
 func (r *Raft) checkCandidateLog(m *Message) Reason {
 	if r.upToDate(LogPosition{Index: m.LogIndex, Term: m.LogTerm}) {
 		return ReasonNone
@@ -137,7 +137,7 @@ func (r *Raft) handlePreVote(m *Message) {
 		// ask about a later term anyway.
 		reason = ReasonOldTerm
 	case r.park.forked():
-		// This member's log has another history than the cluster's, so it can't judge the candidate's. See
+		// This member's log has another history than the cluster's, so it can't evaluate the candidate's log. See
 		// fork.go.
 		reason = r.forkedVoteRefusal(m.From)
 	default:
@@ -146,7 +146,7 @@ func (r *Raft) handlePreVote(m *Message) {
 	if reason == ReasonNone {
 		r.yieldToPreCandidate(m.Term)
 	}
-	// A grant repeats the term that was asked about. A refusal carries this member's own term, so that a sender
+	// A grant repeats the term that was asked about. A rejection carries this member's own term, so that a sender
 	// that is behind learns it.
 	reply := Message{Kind: KindPreVoteReply, To: m.From, Term: m.Term}
 	if reason != ReasonNone {

@@ -32,7 +32,7 @@ func (r *Raft) startAckTimers() {
 	}
 }
 
-// updateAckTimer ends the measurement if the follower has acknowledged the awaited entry. It goes on with the
+// updateAckTimer ends the measurement if the follower has acknowledged the awaited entry. It continues with the
 // newest entry, so that the end of a burst is measured too.
 func (r *Raft) updateAckTimer(p *progress) {
 	timer := &p.ackTimer
@@ -46,7 +46,7 @@ func (r *Raft) updateAckTimer(p *progress) {
 	}
 }
 
-// ackTicks returns a follower's last measured time, or the age of its awaited entry if that is greater.
+// ackTicks returns a follower's last measured time, or the age of its awaited entry if that age is greater.
 func (r *Raft) ackTicks(p *progress) int {
 	timer := &p.ackTimer
 	if timer.awaited.index == 0 {

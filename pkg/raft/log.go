@@ -91,7 +91,7 @@ func (l *raftLog) findTermRun(i Index) int {
 	return n
 }
 
-// isFirstOfTerm reports whether the entry at i lies after base and is the first of its term.
+// isFirstOfTerm reports whether the entry at i is after base and is the first of its term.
 func (l *raftLog) isFirstOfTerm(i Index) bool {
 	return i > l.base && l.terms[l.findTermRun(i)].First == i
 }

@@ -43,7 +43,7 @@ const (
 	// sender uses that to learn whether its earlier messages are still on their way.
 	KindPropose MessageKind = 10
 	// KindProposeReply gives each proposal's position in the log, or the reason for its
-	// refusal.
+	// rejection.
 	KindProposeReply MessageKind = 11
 	// KindReadIndex asks the leader for a read barrier for Reads.
 	KindReadIndex MessageKind = 12
@@ -87,7 +87,7 @@ type Message struct {
 	// Session identifies the leader's replication session with a member, and a reply repeats it. The leader
 	// ignores replies from earlier sessions.
 	Session uint64
-	// Boot is the sender's Config.Boot. In a leader's replication messages it is the receiver's, as far as the
+	// Boot is the sender's Config.Boot. In a leader's replication messages it is the receiver's Config.Boot, as far as the
 	// leader knows it.
 	Boot uint64
 

@@ -243,7 +243,7 @@ func (r *Raft) beginRestore(until Index) {
 	r.agreement.replacedCount++
 	if r.park.parked() {
 		r.park = parkState{reapplyUntil: until}
-		// The zero hash tells the peers to forget the hashes of the wrong state.
+		// The zero hash instructs the peers to forget the hashes of the wrong state.
 		r.agreement.retracting = true
 		r.broadcastHash(StateHash{})
 	}

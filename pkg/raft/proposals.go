@@ -41,7 +41,7 @@ func (r *Raft) forwardProposals(proposals []Proposal) {
 }
 
 // appendProposals appends commands to the leader's log. For each proposal it returns the position in the log, or
-// the reason for a refusal.
+// the reason for a rejection.
 func (r *Raft) appendProposals(proposals []Proposal) []ProposalResult {
 	results := make([]ProposalResult, len(proposals))
 	for i, p := range proposals {
@@ -90,7 +90,7 @@ const maxForwarders = 4 * maxMembers
 // handlePropose handles proposals that another member has forwarded.
 //
 // They are addressed to the leader of one term and can enter the log only in that term, so the sender knows when
-// a retry is safe. Within the term, the leader drops duplicate and overtaken messages, which makes its refusals
+// a retry is safe. Within the term, the leader drops duplicate and overtaken messages, which makes its rejections
 // final. ReasonNotLeader is the exception: it may be the reply to a duplicate of a proposal that this member
 // appended before it stepped down.
 func (r *Raft) handlePropose(m *Message) {

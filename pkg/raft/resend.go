@@ -40,7 +40,7 @@ func (r *Raft) checkForLoss(p *progress) {
 	p.sentPrev = prev
 }
 
-// announceProbeCommit tells a follower once that the entries of its probe are committed. If its disk hangs, it can't
+// announceProbeCommit notifies a follower once that the entries of its probe are committed. If its disk hangs, it can't
 // reply to the probe, but can still apply those entries and serve reads.
 func (r *Raft) announceProbeCommit(p *progress) {
 	if p.state != stateProbe || len(p.inflight) == 0 {
@@ -53,8 +53,8 @@ func (r *Raft) announceProbeCommit(p *progress) {
 	}
 }
 
-// restartProbe gives up on the messages in flight, and allows a probe. A search for the matching entry that is under
-// way keeps its position.
+// restartProbe gives up on the messages in flight, and allows a probe. A search for the matching entry that is in
+// progress keeps its position.
 func (p *progress) restartProbe() {
 	if p.state != stateProbe {
 		p.becomeProbe()

@@ -113,13 +113,13 @@ func (e *Entry) SizeBytes() int {
 	return size
 }
 
-// HardState is what a member must remember across a crash (figure 2,
+// HardState is the state that a member must remember across a crash (figure 2,
 // "persistent state on all servers").
 type HardState struct {
 	Term Term
 	Vote MemberID
 	// Commit is an index that is known to be committed, at most the last index of its batch.
-	// It is a hint that is saved with other writes, or on its own after 100 ticks without one.
+	// It is a hint that is saved with other writes, or on its own after 100 ticks without such a write.
 	Commit Index
 	// Parked is set if the member is quarantined because its state differs from the other members'. Its
 	// snapshots may differ too. See parking.go.

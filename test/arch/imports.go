@@ -54,7 +54,7 @@ type Ban struct {
 	Reason  string
 }
 
-// A Violation is one place where the source breaks a rule.
+// A Violation is one location where the source breaks a rule.
 type Violation struct {
 	// Pos is the location as file:line, or a folder if the violation concerns a whole package.
 	Pos string

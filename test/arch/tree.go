@@ -154,7 +154,7 @@ func (t *Tree) Packages() []string {
 	return slices.Compact(dirs)
 }
 
-// Imports returns what the package in dir imports outside its tests, in the
+// Imports returns the imports of the package in dir outside its tests, in the
 // order of files and lines.
 func (t *Tree) Imports(dir string) []Import {
 	var imports []Import

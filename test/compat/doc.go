@@ -20,7 +20,7 @@
 // A store measures age by the elapsed time in its log, so idempotency keys and
 // history don't expire in a fixture. An encrypted fixture holds its key.
 //
-// A new surface fact passes; a missing or changed one fails. Edit a line only for a change that breaks nobody, such
+// A new surface fact passes; a missing or changed one fails. Edit a line only for a change that breaks no user, such
 // as a raised limit, or for a break whose upgrade step is in the changelog.
 //
 // With -record, each test first records a new fixture. For a new feature level, add its

@@ -104,7 +104,7 @@ func isServerURL(u *url.URL) bool {
 func (o S3Options) roots() (*x509.CertPool, error) {
 	pool := x509.NewCertPool()
 	if o.CA == nil || o.CloudRole { // A role's token service has a public certificate.
-		if system, err := x509.SystemCertPool(); err == nil { // The program has built-in roots for a system without any.
+		if system, err := x509.SystemCertPool(); err == nil { // The program has built-in roots for a system without roots.
 			pool = system
 		}
 	}

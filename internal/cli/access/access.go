@@ -127,7 +127,7 @@ func readAccess(env *command.Env, namespace, file string) (*accessFile, error) {
 // accessFile is an access document as its author wrote it.
 type accessFile struct {
 	*access.Document
-	// lists has the text of the lists that a document may omit. The document doesn't tell null from an omission.
+	// lists has the text of the lists that a document may omit. The document doesn't distinguish null from an omission.
 	lists struct{ Tokens, Revocations, Sensitive json.RawMessage }
 }
 

@@ -89,7 +89,7 @@ func (c *change) warnOfCredentials() {
 }
 
 // noteGrants lists the added rules and group members. They are usually intended, but an old file may bring back a
-// permission that somebody has removed.
+// permission that an admin has removed.
 func (c *change) noteGrants() {
 	for _, rule := range without(c.after.Rules, c.before.Rules, isSameRule) {
 		c.env.Notef("the file adds the rule %s", asJSON(rule))
@@ -127,7 +127,7 @@ func isSameRule(a, b access.Rule) bool {
 	return slices.Equal(a.Who, b.Who) && slices.Equal(a.May, b.May) && slices.Equal(a.Keys, b.Keys)
 }
 
-// without returns the items that match none of others.
+// without returns the items that match no item in others.
 func without[T any](items, others []T, matches func(item, other T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(items), func(item T) bool {
 		return slices.ContainsFunc(others, func(other T) bool { return matches(item, other) })

@@ -74,8 +74,8 @@ func runSet(ctx context.Context, env *command.Env, opts *setOptions) error {
 	})
 }
 
-// replaceDocument compares a file with the stored document, and writes it. It returns client.ErrChanged if somebody
-// changes the document in between.
+// replaceDocument compares a file with the stored document, and writes it. It returns client.ErrChanged if another
+// client changes the document in between.
 func replaceDocument(env *command.Env, w command.Conn, file *accessFile, opts *setOptions) (uint64, error) {
 	state, err := w.Access(w.Ctx, opts.namespace, client.ReadOptions{})
 	if err != nil {

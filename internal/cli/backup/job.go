@@ -166,7 +166,7 @@ func (j *job) onAnyNode(ctx context.Context, attempt func(*admin.Client) error) 
 			var failure *nodeError
 			failures[i] = attempt(j.nodes.Node(url))
 			if !errors.As(failures[i], &failure) {
-				return failures[i] // Success, or an error that isn't the node's.
+				return failures[i] // Success, or an error that doesn't come from the node.
 			}
 			failedPermanently[i] = failure.isPermanent()
 		}

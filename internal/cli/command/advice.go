@@ -116,7 +116,7 @@ func failureAdvice(env *Env, called *cobra.Command, failure *client.Error) strin
 	case errors.Is(failure, client.ErrChanged):
 		return conflictAdvice(called, failure)
 	case failure.Outcome == client.Unknown:
-		// A retry may have been refused, and Message omits the causes of a refusal.
+		// A retry may have been refused, and Message omits the causes of a rejection.
 		return violationLines(failure.Violations) + harmLines(failure.Harms) + settleWriteAdvice(env, called)
 	// This precedes the next case, because the error may come from a watch's event, which has no status.
 	case failure.Code == client.CodePruned:

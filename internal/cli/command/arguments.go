@@ -96,7 +96,7 @@ func ExplainFlag(cmd *cobra.Command, err error) error {
 // password.
 const maxQuotedFlagBytes = 6
 
-// explainUnknownFlag returns a more helpful error than pflag's, or nil if it has none.
+// explainUnknownFlag returns a more helpful error than pflag's, or nil if it has no better error.
 func explainUnknownFlag(cmd *cobra.Command, unknown *pflag.NotExistError) error {
 	letters := unknown.GetSpecifiedShortnames() // the text after a single dash
 	isGitMessageFlag := unknown.GetSpecifiedName() == "message" || letters == "m"

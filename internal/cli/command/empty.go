@@ -7,8 +7,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// A generator that fails leaves an empty file or pipe. A node can't tell that from a value that is empty on purpose, so
-// put and import refuse it themselves.
+// A generator that fails leaves an empty file or pipe. A node can't distinguish that from a value that is empty on
+// purpose, so put and import refuse it themselves.
 
 // IsBlank reports whether a value has only white space, as echo gives for an unset variable.
 func IsBlank(value []byte) bool { return len(bytes.TrimSpace(value)) == 0 }

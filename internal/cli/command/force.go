@@ -22,7 +22,7 @@ func (env *Env) RecordForce(ctx context.Context) context.Context {
 	return client.WithReason(ctx, strings.ToValidUTF8(reason[:min(len(reason), client.MaxReasonBytes)], ""))
 }
 
-// harmLines lists the harms of a refusal.
+// harmLines lists the harms of a rejection.
 func harmLines(harms []client.Harm) string {
 	var text strings.Builder
 	for _, harm := range harms {
@@ -31,7 +31,7 @@ func harmLines(harms []client.Harm) string {
 	return text.String()
 }
 
-// harmAdvice lists the harms of a refusal, and says how to override it.
+// harmAdvice lists the harms of a rejection, and says how to override it.
 func harmAdvice(called *cobra.Command, harms []client.Harm) string {
 	var text strings.Builder
 	text.WriteString(harmLines(harms))

@@ -164,7 +164,7 @@ func (creds *Credentials) useFile(source, name string) error {
 // "eyJ". No error may quote them.
 var LooksLikeToken = regexp.MustCompile(`^(conclave_[-\w]{43}$|eyJ[-\w]+\.eyJ)`)
 
-// newClient returns a client that starts with the chosen token, and gets later ones from renew, if that is set.
+// newClient returns a client that starts with the chosen token, and gets later ones from renew, if renew is set.
 func (creds *Credentials) newClient(o client.Options) (*client.Client, error) {
 	if creds.renew == nil {
 		o.Token = creds.Token

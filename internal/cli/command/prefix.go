@@ -165,7 +165,7 @@ func (env *Env) CheckLayers(
 	return nil
 }
 
-// CheckSpelling refuses a layer without keys if a folder beside it has nearly its name. Any other layer may be empty,
+// CheckSpelling refuses a layer without keys if a sibling folder has nearly its name. Any other layer may be empty,
 // because an environment needn't override anything. So may a layer whose keys history shows: its name is right, and
 // its readers must be able to restart.
 func (env *Env) CheckSpelling(ctx context.Context, c *client.Client, namespace, layer string) error {

@@ -21,7 +21,7 @@ type ReleaseLayers struct {
 	Refused bool
 }
 
-// ReadReleaseLayers returns how a channel's readers merge a release, which may be "" for none.
+// ReadReleaseLayers returns how a channel's readers merge a release, which may be "" for no release.
 func ReadReleaseLayers(
 	ctx context.Context, c *client.Client, namespace string, channel *client.Channel, name string, o client.ReadOptions,
 ) (ReleaseLayers, error) {

@@ -146,7 +146,7 @@ func (a *Adapter) serveInfo(ctx context.Context, r *http.Request, q *request) (*
 		"without sessions, locks, transactions or services", r.Method, r.URL.Path)
 }
 
-// cluster returns the cluster's status. Health checks send no token, because Consul needs none for them. A store
+// cluster returns the cluster's status. Health checks send no token, because Consul needs no token for them. A store
 // that enforces access rules refuses such a caller, but its 401 still says whether the member knows a leader. If
 // it does, cluster returns a status with only a placeholder for the leader's name.
 func (a *Adapter) cluster(ctx context.Context) (*client.Cluster, error) {

@@ -67,7 +67,7 @@ func (s *snapshot) index(q *request) uint64 {
 	return s.meta.Revision + 1
 }
 
-// serveBlockingQuery responds when the keys differ from their state at the client's revision. found is a fresh
+// serveBlockingQuery responds when the keys differ from their state at the client's revision. found is a linearizable
 // read of them. It shows a later write as a newer key, but only the store's history shows a later deletion.
 //
 // Each round of the loop waits, and then reads the keys again. Only a failed wait leads to another round.

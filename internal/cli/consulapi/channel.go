@@ -56,7 +56,7 @@ func (a *Adapter) getStable(ctx context.Context, q *request) (*reply, error) {
 func consulIndexOf(channel *client.Channel) uint64 { return channel.StableSince + 1 }
 
 // currentChannel reads the channel at the request's consistency, and fills meta. With ?stale, it uses the member's
-// local state, unless that is older than the client's index.
+// local state, unless that state is older than the client's index.
 func (a *Adapter) currentChannel(ctx context.Context, q *request, meta *client.Standing) (*client.Channel, error) {
 	if q.stale {
 		channel, err := a.findChannel(ctx, q, client.ReadOptions{Consistency: client.Local, Standing: meta})
@@ -81,7 +81,7 @@ func (a *Adapter) readStableRelease(ctx context.Context, q *request, channel *cl
 	}
 
 	// The release was read by its name, and names can be reused. If another release has become stable meanwhile,
-	// the name may now belong to content that nobody approved.
+	// the name may now belong to content that was never approved.
 	latest, err := a.findChannel(ctx, q, client.ReadOptions{MinRevision: channel.Revision})
 	if err != nil {
 		return nil, err

@@ -28,7 +28,7 @@ type pair struct {
 type snapshot struct {
 	// meta has the read's metadata: the store's revision, the staleness, and whether a leader was known.
 	meta client.Standing
-	// newestKeyRevision is the highest revision of the keys, or 0 without any.
+	// newestKeyRevision is the highest revision of the keys, or 0 if there are no keys.
 	newestKeyRevision uint64
 	// immutable is set if no write can change the result.
 	immutable bool
@@ -58,7 +58,7 @@ func (a *Adapter) read(ctx context.Context, q *request, o client.ReadOptions) (*
 	ctx, cancel := context.WithTimeout(ctx, a.options.Timeout)
 	defer cancel()
 	found, err := a.readKeys(ctx, q, o)
-	// The caller may have rights on db/, but not on the prefix db. Read again with the slash.
+	// The caller may have permissions on db/, but not on the prefix db. Read again with the slash.
 	if narrowed := q.narrowToFolder(err); narrowed {
 		found, err = a.readKeys(ctx, q, o)
 	}

@@ -67,14 +67,14 @@ func (a *Adapter) waitWithinLimits(ctx context.Context, q *request, await func(c
 		return nil
 	case a.stopping.Err() != nil:
 		return errStopping
-	// A timeout tells the caller that nothing has changed, which pruned history can't show.
+	// To the caller, a timeout means that nothing has changed, which pruned history can't show.
 	case waitCtx.Err() != nil && !errors.Is(err, client.CodePruned):
 		return errTimeout
 	}
 	return err
 }
 
-// mayWaitAgain reports whether a request goes on after the store has failed its wait.
+// mayWaitAgain reports whether a request continues after the store has failed its wait.
 func mayWaitAgain(failure *client.Error) bool {
 	switch failure.Code {
 	case client.CodeTooManyWatchers:

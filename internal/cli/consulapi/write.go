@@ -143,7 +143,7 @@ func (a *Adapter) deletePrefix(ctx context.Context, q *request) error {
 	for range 1 + deleteRetries {
 		txn := client.Txn{Namespace: q.namespace, IdempotencyKey: client.NewIdempotencyKey()}
 		for entry, err := range a.store.Entries(ctx, q.namespace, client.ListOptions{Prefix: q.key}) {
-			// The caller may have rights on db/, but not on the prefix db. Start again with the slash.
+			// The caller may have permissions on db/, but not on the prefix db. Start again with the slash.
 			if narrowed := q.narrowToFolder(err); narrowed {
 				return a.deletePrefix(ctx, q)
 			}

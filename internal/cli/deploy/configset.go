@@ -15,7 +15,7 @@ import (
 
 // A ConfigSet is a Kubernetes resource that declares keys, inline or from ConfigMaps and Secrets. Its status may
 // still describe older keys. Its generation doesn't change with those sources, so the operator also records a
-// digest of them. This file computes that digest too, to tell whether the status is current.
+// digest of them. This file computes that digest too, to determine whether the status is current.
 
 // configSet is the part of a ConfigSet that wait needs.
 type configSet struct {

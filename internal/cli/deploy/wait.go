@@ -177,7 +177,7 @@ func (w *waiter) poll(ctx context.Context) (rolloutStatus, error) {
 	if err != nil {
 		return rolloutStatus{}, err
 	}
-	// The condition Ready says whether the keys are in the store, Stalled reports a failure, and Reconciling the
+	// The condition Ready says whether the keys are in the store, Stalled reports a failure, and Reconciling reports the
 	// rollout's progress. A ConfigSet that another ConfigSet has replaced writes nothing more, and says so only
 	// in Ready.
 	ready := set.condition("Ready")
@@ -218,7 +218,8 @@ func (w *waiter) poll(ctx context.Context) (rolloutStatus, error) {
 }
 
 // resultWithoutVerdict returns the status of keys that no ConfigChannel rolls out. They are delivered once the store
-// has them, unless a ConfigChannel seems to be meant for them. What is still pending after verdictGrace fails.
+// has them, unless a ConfigChannel seems to be meant for them. A ConfigSet that is still pending after verdictGrace
+// fails.
 func (w *waiter) resultWithoutVerdict(ctx context.Context, set *configSet, now time.Time) rolloutStatus {
 	ready := set.condition("Ready")
 	if w.noVerdictSince.IsZero() || ready.Reason == reasonStoreUnavailable {

@@ -49,7 +49,7 @@ func (s *source) describe(v *version, selects func(fieldID) bool, isDeep bool) (
 	}
 	s.findKeys(v, fields)
 
-	// The way back needs all changes since the previous release, even after each field has its last one.
+	// The rollback hint needs all changes since the previous release, even after each field has its last one.
 	floor := cmp.Or(s.release(s.channel.Previous).Revision, s.release(s.channel.Stable).Revision, v.revision)
 	isOpen := func(f *field) bool { return f.Change == nil && f.Unknown == "" }
 	var blamed *change

@@ -21,7 +21,7 @@ import (
 // minute of jitter, and the update itself.
 const kubeletDelay = 2 * time.Minute
 
-// content is what a container has read from an object.
+// content is the data that a container has read from an object.
 type content struct {
 	// unknown says why nothing proves the content.
 	unknown string
@@ -45,7 +45,7 @@ func unknown(format string, args ...any) content {
 	return content{unknown: fmt.Sprintf(format, args...)}
 }
 
-// contentOf returns what a container has from an object now.
+// contentOf returns the data that a container has from an object now.
 func contentOf(p *pod, u *use, o *object, now time.Time) content {
 	start, isRunning := p.startOf(u.container)
 	gone := slices.IndexFunc(u.assignments, func(a assignment) bool { return a.isGone })
@@ -119,7 +119,7 @@ func doubtAbout(p *pod, u *use, o *object, now time.Time) string {
 	return u.object + " has changed since the container started, or just before"
 }
 
-// lastWrite returns when anybody last set one of an object's entries.
+// lastWrite returns when one of an object's entries was last set.
 func (o *object) lastWrite() time.Time {
 	last := o.Metadata.CreationTimestamp
 	for _, entry := range o.Metadata.ManagedFields {
@@ -150,7 +150,7 @@ func (u *use) startedAfter(p *pod, start, written time.Time) bool {
 type writes struct {
 	// The operator's last write was between from and until. from is zero if nothing bounds it.
 	from, until time.Time
-	// edited is when somebody else last set an entry, or zero.
+	// edited is when another writer last set an entry, or zero.
 	edited time.Time
 	// templateHash is set for a pod template's own copy.
 	templateHash string

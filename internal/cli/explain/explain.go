@@ -131,7 +131,7 @@ func connect(ctx context.Context, env *command.Env, cluster clusterReference) (c
 	return command.Conn{Client: c, Ctx: ctx}, cancel, err
 }
 
-// show prints the sections that have something to say about FIELD, the newest first, and the way back. k is nil if
+// show prints the sections that have something to say about FIELD, the newest first, and the rollback hint. k is nil if
 // the command doesn't use Kubernetes.
 func show(env *command.Env, k *kube, sections []*section, opts *options) error {
 	sections = slices.DeleteFunc(sections, func(sec *section) bool {

@@ -43,7 +43,7 @@ func (c *change) changesOnly(keys map[string]bool) bool {
 	return false
 }
 
-// keyHistory holds the newest versions of a key, newest first. isWhole is set if the store has no others.
+// keyHistory holds the newest versions of a key, newest first. isWhole is set if the store has no other versions.
 type keyHistory struct {
 	versions []*client.Change
 	isWhole  bool

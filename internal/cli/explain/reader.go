@@ -102,7 +102,8 @@ func readerSection(conn command.Conn, namespace, prefix string, r *client.Reader
 		return sec, s
 	}
 
-	// The reported revision is that of the reader's release, or a later one at which the keys had the same values.
+	// The reported revision is the revision of the reader's release, or a later revision at which the keys had the same
+	// values.
 	s.open(conn)
 	if r.Channel == "" {
 		s.findPin(r)

@@ -40,7 +40,7 @@ type section struct {
 	source  *source
 	// since is a time before which the pods got no value from the export, or zero.
 	since time.Time
-	// missesChanges is set if the pods get a change only when somebody else restarts them.
+	// missesChanges is set if the pods get a change only when something else restarts them.
 	missesChanges bool
 	// wanted is the argument FIELD, or "".
 	wanted string
@@ -49,7 +49,7 @@ type section struct {
 	values  map[fieldID]string
 	// arrivals caches the use's trace of each entry, which each step through history needs again.
 	arrivals map[string][]arrival
-	// changes has the changes of Fields, and pendingChanges those of Pending, newest first.
+	// changes has the changes of Fields, and pendingChanges has the changes of Pending, newest first.
 	changes, pendingChanges []revert
 }
 

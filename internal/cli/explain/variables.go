@@ -46,7 +46,7 @@ func expand(text string, lookUp func(name string) string) string {
 // expandedBytesMax limits a variable that fixedVariables expands. No path is longer.
 const expandedBytesMax = 4096
 
-// fixedVariables returns those of a container's variables that follow from fields of the pod that never change.
+// fixedVariables returns a container's variables that follow from fields of the pod that never change.
 func (p *pod) fixedVariables(c *container) map[string]string {
 	fixedFields := map[string]string{
 		"metadata.name": p.Metadata.Name, "metadata.namespace": p.Metadata.Namespace, "metadata.uid": p.Metadata.UID,

@@ -21,10 +21,10 @@ const (
 
 // channelPast lists the releases that a channel has served to all its readers.
 type channelPast struct {
-	// stables is sorted, newest first. isWhole is set if the channel has had no others.
+	// stables is sorted, newest first. isWhole is set if the channel has had no other stable releases.
 	stables []*stableRelease
 	isWhole bool
-	// policyRevision is the last change of the channel's policy, or 0 if history has none.
+	// policyRevision is the last change of the channel's policy, or 0 if history has no such change.
 	policyRevision uint64
 }
 
@@ -50,7 +50,7 @@ func (sec *section) setWas() {
 		case f.Change == nil:
 		case s.channelName+s.pinnedRelease != "":
 			before, isKnown := sec.stableBefore(f.Change.Revision)
-			// An export may skip a stable release, as in a pause, or deliver a candidate that never becomes stable.
+			// An export may skip a stable release, as while it is paused, or deliver a candidate that never becomes stable.
 			if before != nil && previous != nil && previous.revision < f.Change.Revision {
 				before = previous
 			}
@@ -72,7 +72,7 @@ func (sec *section) setWas() {
 	}
 }
 
-// predates reports whether a time is known to lie before the section's pods could get any value.
+// predates reports whether a time is known to be before the section's pods could get any value.
 func (sec *section) predates(t time.Time) bool { return !t.IsZero() && t.Before(sec.since) }
 
 // stableBefore returns the keys that were stable until the change of a revision arrived. It returns nil and true if

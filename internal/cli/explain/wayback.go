@@ -14,7 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// step is a part of the way back. Command is empty if only a person can take the step.
+// step is a part of the rollback hint. Command is empty if only a person can take the step.
 type step struct {
 	Text    string `json:"text"`
 	Command string `json:"command,omitempty"`
@@ -23,12 +23,12 @@ type step struct {
 // repairStepsMax limits the revisions that are searched for the values to which a change has returned.
 const repairStepsMax = 20
 
-// plan is the way back from the newest change of one section.
+// plan is the rollback hint from the newest change of one section.
 type plan struct {
 	section *section
 	// scope is equal in the plans that take back the same rollout or revision.
 	scope string
-	// revision orders the plans by their newest change. It is 0 if there is no way back.
+	// revision orders the plans by their newest change. It is 0 if there is nothing to roll back.
 	revision uint64
 	// quick returns the readers to an earlier release, if one helps.
 	quick []step
@@ -77,8 +77,8 @@ func wayBack(env *command.Env, k *kube, sections []*section) []step {
 }
 
 // warnOfRepair returns a step that warns if the plan's newest change has itself restored earlier values. A revert in
-// git or a restore is an ordinary write in history. So only the values show it, and only a person can tell it from a
-// flag that was switched again.
+// git or a restore is an ordinary write in history. So only the values show it, and only a person can distinguish it
+// from a flag that was switched again.
 func (p plan) warnOfRepair() []step {
 	sec, s := p.section, p.section.source
 	v := s.read(sec.version.layers, client.ReadOptions{Revision: p.revision})

@@ -20,7 +20,7 @@ const (
 	maxAliasBytes = 8 << 20
 )
 
-// aliasUsage counts what aliases have expanded to.
+// aliasUsage counts the size that aliases have expanded to.
 type aliasUsage struct{ nodes, bytes int }
 
 func (u *aliasUsage) exceedsLimit() bool { return u.nodes > maxAliasNodes || u.bytes > maxAliasBytes }

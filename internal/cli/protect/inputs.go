@@ -21,8 +21,8 @@ import (
 // that may read it, if there are any. Otherwise each Grafana dashboard would restart the database next to it. It
 // doesn't hash the whole chart, or one subchart's random certificate would restart every workload at each upgrade.
 
-// inputsAnnotation is the pod annotation with the checksum of a workload's inputs. A new name, or a change of
-// what checksumOf hashes, restarts the users' pods at their next upgrade.
+// inputsAnnotation is the pod annotation with the checksum of a workload's inputs. A new name, or a change of the data
+// that checksumOf hashes, restarts the users' pods at their next upgrade.
 const inputsAnnotation = "conclave.dev/checksum"
 
 // secretFlag matches a flag such as --tls-secret=NAMESPACE/NAME.
@@ -124,7 +124,7 @@ const (
 
 // checksumOf hashes a workload's inputs, in any order.
 //
-// Whoever may read the workload sees the result, and can test guesses of a password against it. So a Secret gets a
+// Any user who may read the workload sees the result, and can test guesses of a password against it. So a Secret gets a
 // password hash, which makes each guess expensive. An HMAC would prevent all guesses, but a post-renderer has no
 // key, and keeps no state between deploys. The salt omits the namespace and the flags, because a change of those must
 // not restart the pods. Any other published value that depends on a Secret must derive from this result.

@@ -21,11 +21,11 @@ const (
 // templateCopySuffix matches what the name of a template's copy adds to its ConfigMap's name.
 var templateCopySuffix = regexp.MustCompile(`^(-[0-9a-f]{6})?-live-[0-9a-f]{10}$`)
 
-// templateHash hashes the pod spec before the patch, and the checksum of the workload's other inputs. A change of
-// what it hashes restarts the users' pods at their next upgrade, and skips that upgrade's trial.
+// templateHash hashes the pod spec before the patch, and the checksum of the workload's other inputs. A change of the
+// data that it hashes restarts the users' pods at their next upgrade, and skips that upgrade's trial.
 func (p Patch) templateHash() string {
 	sum := sha256.New()
-	// The workload's name counts, so that the hash alone tells two workloads' copies apart.
+	// The workload's name counts, so that the hash alone distinguishes two workloads' copies.
 	fmt.Fprintf(sum, "%q %q", p.workload, p.InputsChecksum)
 	hashNode(sum, nodeAt(p.workload.node, "/spec/template/spec"))
 	return fmt.Sprintf("%.5x", sum.Sum(nil))

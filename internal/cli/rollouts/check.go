@@ -120,7 +120,7 @@ func (w *rolloutWaiter) runCheck(ctx context.Context, name, line string) {
 	}
 }
 
-// reportCheck tells the leader that a check has passed in a step, or that it has failed too often. failures
+// reportCheck reports to the leader that a check has passed in a step, or that it has failed too often. failures
 // counts the failed runs since the last pass.
 func (w *rolloutWaiter) reportCheck(ctx context.Context, name string, step, failures int) error {
 	options := client.RolloutOptions{ChannelWriteOptions: w.target.writeOptions(), ID: w.rollout.ID}

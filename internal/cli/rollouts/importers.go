@@ -85,7 +85,8 @@ func describeImporters(env *command.Env, c *client.Client, s client.ChannelSumma
 	return text + advice
 }
 
-// HasImporterOf reports whether an importer of a channel's file has reported recently. It is false if that is unknown.
+// HasImporterOf reports whether an importer of a channel's file has reported recently. It is false if the answer is
+// unknown.
 func HasImporterOf(
 	ctx context.Context, env *command.Env, c *client.Client, namespace string, channel *client.Channel, file string,
 ) bool {

@@ -11,7 +11,7 @@ import (
 
 // A write changes the live keys, but the readers of a channel get a release, which is a fixed copy of the keys.
 // So the write is pending for that channel until a rollout. Nodes name such channels in their responses, and
-// this file tells the user how to roll the write out.
+// this file shows the user how to roll the write out.
 
 // NotePending prints a note for each channel whose readers don't have the command's write yet, with the command
 // that rolls it out.
@@ -26,7 +26,7 @@ func NotePending(env *command.Env) {
 	}
 	for _, p := range pending {
 		line := rolloutLine(env, p, "start")
-		if err == nil { // Both need a connection. Without one, rollout start tells the user later.
+		if err == nil { // Both need a connection. Without one, rollout start warns the user later.
 			WarnOfWithdrawn(env, c, p)
 			line += checksHint(env, c, p)
 		}
@@ -55,7 +55,7 @@ func rolloutLine(env *command.Env, p command.Pending, action string) string {
 	return fmt.Sprintf("%s rollout %s %s", env.ProgramName(), action, targetOf(p).arguments(env))
 }
 
-// CheckAdvice tells the user how to complete the flags of BlankCheckFlags.
+// CheckAdvice shows the user how to complete the flags of BlankCheckFlags.
 const CheckAdvice = "Put each check's command after its =. " +
 	"Omit --check with --now, or if something else runs the check."
 
@@ -111,7 +111,7 @@ func rollbackHint(ctx context.Context, env *command.Env, c *client.Client, p com
 	return ordinaryRolloutHint(env, c, p)
 }
 
-// equalsLiveKeys reports whether a release, which may be "" for none, equals the live keys of a channel.
+// equalsLiveKeys reports whether a release, which may be "" for no release, equals the live keys of a channel.
 func equalsLiveKeys(
 	ctx context.Context, c *client.Client, namespace string, channel *client.Channel, release string,
 ) bool {

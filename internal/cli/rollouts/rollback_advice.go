@@ -89,7 +89,7 @@ func warnIfShared(env *command.Env, channel *client.Channel, others []client.Cha
 		env.Warnf("layer %s is shared with %s, so its rollback also changes the next rollout there",
 			layer, strings.Join(names, " and "))
 	// Only the last layer is an environment's own. An earlier layer may be shared with a channel that is missing
-	// from others, because the user may not read that channel.
+	// from the list others, because the user may not read that channel.
 	case layer != lastLayer(channel):
 		env.Warnf("layer %s may be shared with other environments, which its rollback would change too", layer)
 	}

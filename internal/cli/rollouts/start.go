@@ -145,7 +145,7 @@ func (o *rolloutStartOptions) showPreview(
 }
 
 // start starts the rollout. shownRevision, unless 0, is the revision of the previewed keys. The rollout takes those,
-// so that it has no change that somebody wrote meanwhile.
+// so that it has no change that was written meanwhile.
 func (o *rolloutStartOptions) start(
 	ctx context.Context, env *command.Env, c *client.Client, before *client.Channel, shownRevision uint64,
 ) (*client.Channel, error) {

@@ -74,7 +74,7 @@ func (o *rolloutWaitOptions) follow(ctx context.Context, env *command.Env, wait 
 	if err != nil {
 		return err
 	}
-	// begin has started or found a rollout, and only a new channel has none.
+	// begin has started or found a rollout, and only a new channel has no rollout.
 	if channel.Rollout == nil {
 		return errors.New("the channel was deleted and created again")
 	}

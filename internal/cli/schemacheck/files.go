@@ -17,7 +17,7 @@ import (
 
 // File is a new value of a key.
 type File struct {
-	// Part's MediaType is empty if the source has none.
+	// Part's MediaType is empty if the source has no media type.
 	document.Part
 	// Name is how messages call the file, such as its path.
 	Name string
@@ -84,8 +84,8 @@ func (p *prediction) checkFiles() []value {
 	return values
 }
 
-// checkFile applies the node's rules to a file, and adds advice on what programs may read differently. stored is nil
-// for a new key.
+// checkFile applies the node's rules to a file, and adds advice on content that programs may read differently. stored
+// is nil for a new key.
 func (p *prediction) checkFile(stored *document.Part, file *File) {
 	p.finder.CheckFile(stored, file.Part)
 	isReported := len(p.finder.Harms)+len(p.finder.Advice) > 0

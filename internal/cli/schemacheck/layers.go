@@ -44,7 +44,8 @@ func (p *prediction) withoutRetired(channels []Stack) []Stack {
 }
 
 // retires reports whether the input deletes a stored channel's last layer together with its ConfigChannel. A missing
-// ConfigChannel may just be declared elsewhere. So the input must have another one that shares a layer with it.
+// ConfigChannel may just be declared elsewhere. So the input must have another ConfigChannel that shares a layer with
+// it.
 func (p *prediction) retires(stored Stack) bool {
 	if len(stored.Layers) == 0 || !p.store.runByOperator[stored.Channel] {
 		return false

@@ -84,7 +84,7 @@ func runExport(ctx context.Context, env *command.Env, opts *exportOptions) error
 	count := 0
 	isManifest := format == exchange.ConfigMap || format == exchange.ConfigSet
 	err = env.EachEntry(ctx, c, opts.namespace, opts.ListOptions, func(e *client.Entry) error {
-		// A manifest is printed only when it is complete, so a refusal prints no part of it.
+		// A manifest is printed only when it is complete, so a rejection prints no part of it.
 		if isManifest && env.Hides(e.Key) {
 			return fmt.Errorf("key %q is sensitive, and a manifest would show its value; choose a --prefix without it and keep it in a Secret, "+
 				"which a ConfigSet reads through spec.secretData, or pass --reveal", e.Key)

@@ -110,7 +110,7 @@ func (i *importer) verify(ctx context.Context, changes []change, isGuarded bool)
 	if i.sawEqualWrites { // The other writer may have made the last of the changes.
 		at.Revision = 0
 	}
-	// If no revision of another writer lies between the import's own, the keys that it wrote still have its values.
+	// If no revision of another writer is between the import's own, the keys that it wrote still have its values.
 	if !i.sawEqualWrites && i.summary.Revision-i.pruner.FirstRevision+1 == i.revisions {
 		changes = slices.DeleteFunc(slices.Clone(changes), func(c change) bool { return !c.unchanged })
 	}

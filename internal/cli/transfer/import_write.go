@@ -24,7 +24,7 @@ const resendDelay = 100 * time.Millisecond
 func (i *importer) writeAndConfirm(ctx context.Context, changes []change) (revision uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, i.env.Timeout)
 	defer cancel()
-	// A write that only creates keys needs an idempotency key to be resent safely. A dry run needs none.
+	// A write that only creates keys needs an idempotency key to be resent safely. A dry run needs no such key.
 	send := i.sendCreates
 	if slices.ContainsFunc(changes, change.updatesKey) || i.opts.dryRun {
 		send = i.sendUpdates

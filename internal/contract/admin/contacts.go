@@ -15,7 +15,7 @@ const ContactsPath = "/admin/v1/contacts"
 
 const (
 	// ContactsKeepAlive is how often a waiting long poll sends a newline. Without it, a caller couldn't
-	// tell a leader that has nothing to report from one that has vanished or is frozen.
+	// distinguish a leader that has nothing to report from a leader that has vanished or is frozen.
 	ContactsKeepAlive = time.Second
 	// ContactsIdleTimeout is how long the client waits for the next byte from a known leader.
 	ContactsIdleTimeout = 2 * ContactsKeepAlive

@@ -19,7 +19,7 @@ type Store struct {
 	HistoryVersionsSet bool  `json:"historyVersionsSet,omitempty"`
 	// SettingsRevision is the revision that last changed the settings, or 0.
 	SettingsRevision uint64 `json:"settingsRevision"`
-	// LiveBytes is the used part of QuotaBytes, and HistoryUsedBytes the used part of HistoryBytes.
+	// LiveBytes is the used part of QuotaBytes. HistoryUsedBytes is the used part of HistoryBytes.
 	LiveBytes        int64 `json:"liveBytes"`
 	HistoryUsedBytes int64 `json:"historyUsedBytes"`
 	// FeatureLevel is the store's level. MaxFeatureLevel is the newest level that

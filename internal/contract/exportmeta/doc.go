@@ -1,4 +1,4 @@
-// Package exportmeta defines the records from which one can tell what a ConfigExport has delivered: the digest of
+// Package exportmeta defines the records that show what a ConfigExport has delivered: the digest of
 // its content, the annotations on its ConfigMap or Secret, and the stamp on the pods that it has restarted.
 //
 // Running workloads carry these records, so their formats never change. The package does no I/O, and imports no

@@ -22,7 +22,7 @@ func (o *Owners) Add(channel, prefix string, used ...string) {
 
 // IsOrphan reports whether a release is unused, and has the generated name of a channel that was deleted. A channel
 // that has moved to another prefix counts as deleted, because it no longer prunes its earlier releases. prefix and
-// revision are the release's.
+// revision belong to the release.
 func (o *Owners) IsOrphan(release, prefix string, revision uint64) bool {
 	channel := ChannelOf(release, revision)
 	if channel == "" || o.used[release] {

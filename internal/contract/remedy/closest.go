@@ -54,7 +54,7 @@ func IsTypo(name, other string) bool {
 }
 
 // isMistypedWord reports whether one edit of letters turns a into b. In a word of three letters, only a swap counts.
-// A word with a digit is a code, such as use1 beside usw1, and last letters up to f count a series, such as nodea.
+// A word with a digit is a code, such as use1 and usw1, and last letters up to f count a series, such as nodea.
 func isMistypedWord(a, b string) bool {
 	isSeries := a[:len(a)-1] == b[:len(b)-1] && max(a[len(a)-1], b[len(b)-1]) <= 'f'
 	if isSeries || strings.ContainsFunc(a+b, unicode.IsDigit) {

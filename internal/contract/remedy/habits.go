@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// This file is the one table of hints for the habits of etcdctl, consul kv, vault kv and kubectl. A hint only explains
-// an error or a warning. It never makes a guess work, because every alias would have to be kept for good.
+// This file is the one table of hints for users who are used to etcdctl, consul kv, vault kv and kubectl. A hint only
+// explains an error or a warning. It never makes a guess work, because every alias would have to be kept forever.
 
 // HabitKind says which part of a command line or request was guessed.
 type HabitKind int

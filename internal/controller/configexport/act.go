@@ -15,7 +15,7 @@ import (
 
 // This file makes the writes of a reconcile. A group is a set of ConfigExports that roll out
 // changes together, and next[i] is the decision for g.exports[i]. A trial runs new content in extra (canary)
-// pods, and a verdict tells the store whether an export's pods work.
+// pods, and a verdict reports to the store whether an export's pods work.
 
 // act executes a group's decisions. It writes all statuses before it sends verdicts or changes trials, so an
 // operator that dies in between resumes the same plan. It returns the first export's Ready reason, and the time
@@ -94,7 +94,7 @@ func (r *reconciler) saveOldContents(ctx context.Context, g *group, next []decis
 }
 
 // writeObjects writes each export's ConfigMap or Secret, and then drops saved content that is no longer needed.
-// If a write fails, it replaces that export's delivery with one that reports the error.
+// If a write fails, it replaces that export's delivery with a delivery that reports the error.
 func (r *reconciler) writeObjects(ctx context.Context, g *group, next []decision) error {
 	for i, o := range g.exports {
 		err := r.createOrPatch(ctx, o.object, next[i].delivery.object)

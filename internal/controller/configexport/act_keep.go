@@ -16,7 +16,7 @@ import (
 )
 
 // When a trial (a ReplicaSet of canary pods for new content) fails, the operator deletes it, but keeps one
-// failed pod, so that the user can read its log. This file detaches, stops and deletes such kept pods.
+// failed pod, so that the user can read its log. This file detaches, stops and deletes such retained pods.
 
 // stopNow is the shortest activeDeadlineSeconds.
 const stopNow int64 = 1
@@ -49,7 +49,7 @@ func (r *reconciler) keepFailedPod(ctx context.Context, o *observed, pods []core
 	return nil
 }
 
-// deleteKeptPods deletes the kept pods that the decision discards.
+// deleteKeptPods deletes the retained pods that the decision discards.
 func (r *reconciler) deleteKeptPods(ctx context.Context, o *observed, d *rolloutDecision) (failures error) {
 	for i := range o.rollout.keptPods {
 		pod := &o.rollout.keptPods[i]

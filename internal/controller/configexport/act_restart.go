@@ -92,7 +92,7 @@ func restartPatch(g *group, next []decision, name v1.Workload) string {
 	metadata := fmt.Sprintf(`"labels":{%s}`, strings.Join(labels, ","))
 	if name.Kind == "Deployment" {
 		// A Deployment also gets the annotations in its own metadata. kubectl rollout undo reverts both copies,
-		// but an apply can drop just the template's copy. That lets stamp.StateOf tell the two apart.
+		// but an apply can drop just the template's copy. That lets stamp.StateOf distinguish the two.
 		metadata += "," + annotations
 	}
 	return fmt.Sprintf(`{"metadata":{%s},"spec":{"template":{"metadata":{%s}}}}`, metadata, annotations)

@@ -18,7 +18,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// This file carries out the plan of package trial for a group, which is a set of ConfigExports that roll out
+// This file executes the plan of package trial for a group, which is a set of ConfigExports that roll out
 // changes together. A trial is a ReplicaSet of extra (canary) pods that read a copy of the candidate, the new
 // content. A verdict is an export's report to its channel in the store on whether the pods work.
 

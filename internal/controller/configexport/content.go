@@ -34,7 +34,7 @@ type content struct {
 	keyCounts []int
 	// sources are the stored keys that source.keys found.
 	sources []string
-	// absentOverlays are the spec's overlays that have no key at all, not even one that source.keys omits.
+	// absentOverlays are the spec's overlays that have no key at all, not even a key that source.keys omits.
 	absentOverlays []string
 	warnings       []string
 }

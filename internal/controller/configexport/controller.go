@@ -203,8 +203,8 @@ func groupReconcileDelay(export *v1.ConfigExport, period time.Duration) time.Dur
 	return period
 }
 
-// recordedReason returns the reason of the export's stored Ready condition, or Syncing if it has none. An outage
-// counts even if the export stays Ready.
+// recordedReason returns the reason of the export's stored Ready condition, or Syncing if it has no such condition. An
+// outage counts even if the export stays Ready.
 func recordedReason(export *v1.ConfigExport) string {
 	if meta.IsStatusConditionTrue(export.Status.Conditions, v1.ConditionStoreUnavailable) {
 		return v1.ReasonStoreUnavailable

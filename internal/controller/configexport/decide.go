@@ -12,14 +12,14 @@ import (
 )
 
 // This file decides what each ConfigExport of a group writes to its ConfigMap or Secret (its object).
-// The stable content is what the export's spec selects, and the candidate is the content of a release that its
-// channel is rolling out. A trial runs the candidate in extra (canary) pods before the workloads get it.
+// The stable content is the content that the export's spec selects, and the candidate is the content of a release that
+// its channel is rolling out. A trial runs the candidate in extra (canary) pods before the workloads get it.
 
 // decision is everything that a reconcile does for one export.
 type decision struct {
 	delivery delivery
 	rollout  rolloutDecision
-	// act sets withdrawal and state, which is that of the next status.delivery.
+	// act sets withdrawal and state, which becomes the state in the next status.delivery.
 	withdrawal withdrawal
 	state      v1.DeliveryState
 }
@@ -85,7 +85,7 @@ func (g *group) chooseContent(o *observed, rollout *rolloutDecision) contentChoi
 		c.readResult = o.oldContentResult()
 	}
 	// During a hold, pods that still run the old content have no reason to restart. But they may have read an edit
-	// that was made during a pause, and that the old content now replaces.
+	// that was made while the export was paused, and that the old content now replaces.
 	recorded := o.export.Status.Digest
 	heldContentBefore := c.hold == holdContent && o.export.Status.Untried != nil && !holdsRestarts(&o.export.Status)
 	revertsEdit := (o.stable.isOldContent || heldContentBefore) && recorded != "" && recorded != o.digest(c.content.files)

@@ -13,7 +13,7 @@ import (
 )
 
 // This file decides how content reaches an export's ConfigMap or Secret (the object) and the workloads in
-// spec.restart. A candidate is content that a rollout is still testing. Old content is what the object had
+// spec.restart. A candidate is content that a rollout is still testing. Old content is the content that the object had
 // before the export was edited or took it over; it stays until the new content has passed a trial.
 
 // delivery is the part of a decision that brings content to the export's ConfigMap or Secret, and to the
@@ -133,7 +133,7 @@ func blockedDelivery(o *observed, condition configsync.ConditionReason) delivery
 	status := *o.export.Status.DeepCopy()
 	switch {
 	case condition.Reason == v1.ReasonSyncPaused && o.managesObject():
-		// Users may edit the object during the pause, and pods may start with those edits. Record the object's real
+		// Users may edit the object while the export is paused, and pods may start with those edits. Record the object's real
 		// digest, so that overwriting the edits later counts as a change, and restarts the pods.
 		status.Digest = o.digest(filesOf(o.object))
 	case condition.Reason == v1.ReasonSensitiveKeys && o.object == nil:

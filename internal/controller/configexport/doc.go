@@ -11,8 +11,8 @@
 //	act      act.go writes the object and the workloads, and then the status that report.go
 //	         builds. Only then does act_rollout.go send the verdict and change the trials.
 //
-// The stable content is what the export's spec selects; for a channel, that is its stable release. A group whose
-// pods all work on the stable content is idle, and only repeats its report (idle.go).
+// The stable content is the content that the export's spec selects; for a channel, that is its stable release. A group
+// whose pods all work on the stable content is idle, and only repeats its report (idle.go).
 //
 // An existing object stays unchanged after a failed or empty read, and if it has another owner. The status records
 // a due restart first, and the restart is idempotent, so it happens once even if the operator crashes. A label on

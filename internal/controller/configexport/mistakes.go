@@ -10,7 +10,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// An export whose failure lasts until somebody acts, as after a misspelled name, gets the condition Stalled. Deploy
+// An export whose failure lasts until a person acts, as after a misspelled name, gets the condition Stalled. Deploy
 // tools and the ConfigSet's verdict then fail, instead of waiting for a timeout.
 
 // stallOnMistake sets or removes the condition Stalled in a report.
@@ -24,7 +24,7 @@ func (r *reconciler) stallOnMistake(ctx context.Context, o *observed, report *st
 	report.wait = min(report.wait, cmp.Or(graceLeft, never))
 }
 
-// isMistake reports whether the reason of a report lasts until somebody acts.
+// isMistake reports whether the reason of a report lasts until a person acts.
 func (r *reconciler) isMistake(ctx context.Context, o *observed, report *statusReport) bool {
 	switch report.ready.Reason {
 	case v1.ReasonClusterMissing, v1.ReasonForbidden, v1.ReasonStoreRefused, v1.ReasonSensitiveKeys:

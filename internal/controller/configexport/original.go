@@ -93,7 +93,7 @@ func (o *observed) needsOriginal(hasCandidate bool) bool {
 	return !isCurrent || o.digestOf(o.object) != o.export.Status.Digest
 }
 
-// copyFacts returns what this reconcile has read about an export's copy so far.
+// copyFacts returns the facts that this reconcile has read about an export's copy so far.
 func (g *group) copyFacts(o *observed) *copystate.Facts {
 	isUpdating := func(w *trial.Workload) bool { return w.GivesVerdict() && !w.RunsCurrentTemplate(o.now) }
 	facts := &copystate.Facts{

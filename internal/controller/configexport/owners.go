@@ -112,7 +112,7 @@ func addOwner(object client.Object, kind schema.GroupVersionKind, owner client.O
 }
 
 // updateOwners corrects the owners of a group's objects. It is separate from the write of the content,
-// which must go on if the admission plugin OwnerReferencesPermissionEnforcement forbids this change.
+// which must continue if the admission plugin OwnerReferencesPermissionEnforcement forbids this change.
 func (r *reconciler) updateOwners(ctx context.Context, g *group, next []decision) error {
 	for i, o := range g.exports {
 		current := o.object
@@ -120,7 +120,7 @@ func (r *reconciler) updateOwners(ctx context.Context, g *group, next []decision
 			current = written
 		}
 		mayBeForeign := o.export.Status.Digest == "" && !o.isAdmitted()
-		// Users must be able to delete an export and keep its object, even during a pause or without a working store.
+		// Users must be able to delete an export and keep its object, even while it is paused, or without a working store.
 		if !o.mustDisown(current) && (o.isPaused() || mayBeForeign || !o.hasWritten(current)) {
 			continue
 		}
@@ -134,7 +134,7 @@ func (r *reconciler) updateOwners(ctx context.Context, g *group, next []decision
 	return nil
 }
 
-// patchOwners writes an object's desired owners. A refusal only causes an event.
+// patchOwners writes an object's desired owners. A rejection only causes an event.
 func (r *reconciler) patchOwners(ctx context.Context, o *observed, current, desired client.Object) error {
 	if equality.Semantic.DeepEqual(current, desired) {
 		return nil

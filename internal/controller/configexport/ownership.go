@@ -35,9 +35,9 @@ func (o *observed) mayWrite(object client.Object) bool {
 	return (hasAdoptLabel && !o.wasTakenBack(object)) || o.owns(object) || o.isRestored(object)
 }
 
-// wasTakenBack reports whether a new export finds that somebody has changed its object since an earlier export wrote
-// it. v1.LabelAdopt outlives an export so that a reinstall works, and is no consent to overwrite somebody else's
-// entries. Nobody takes over the copy of an original, so a change there is an edit to repair.
+// wasTakenBack reports whether a new export finds that another writer has changed its object since an earlier export
+// wrote it. v1.LabelAdopt outlives an export so that a reinstall works, and is no consent to overwrite that writer's
+// entries. The copy of an original is never taken over, so a change there is an edit to repair.
 func (o *observed) wasTakenBack(object client.Object) bool {
 	isNew := o.export.Status.Digest == ""
 	if !isNew || object != o.object || o.export.Spec.CopyOf != "" || o.lacksDigestKey() {
@@ -58,13 +58,13 @@ func (o *observed) hasWritten(object client.Object) bool {
 	return o.owns(object) || (o.mayWrite(object) && object.GetLabels()[v1.LabelExport] == o.export.Name)
 }
 
-// objectIsTaken reports whether an object with the export's name exists, but isn't the export's.
+// objectIsTaken reports whether an object with the export's name exists, but doesn't belong to the export.
 func (o *observed) objectIsTaken() bool { return o.object != nil && !o.mayWrite(o.object) }
 
 // takenProblem returns the Ready condition for an object that the export may not write.
 func (o *observed) takenProblem() configsync.ConditionReason {
 	// An object without an owner may be the export's own, restored from a backup. Recognizing it takes the
-	// store's cluster ID. If that is unknown, report the store's error instead of a conflict.
+	// store's cluster ID. If the ID is unknown, report the store's error instead of a conflict.
 	if o.clusterID == "" && o.storeErr != nil && isOrphan(o.object) {
 		return configsync.Explain(o.storeErr)
 	}

@@ -166,7 +166,7 @@ func (o *observed) unavailableWarning(status *v1.ConfigExportStatus) string {
 }
 
 // rolloutStatus returns the next status.rollout. An export that doesn't follow rollouts now keeps the old value,
-// because it may resume, as after a pause, and must then know whether its workloads have a candidate. The value
+// because it may resume, as after being paused, and must then know whether its workloads have a candidate. The value
 // is dropped once spec.rollout is removed or can't take effect, and its trial pods are gone.
 func (o *observed) rolloutStatus(
 	rollout *rolloutDecision, deliveryReady configsync.ConditionReason,
@@ -222,7 +222,8 @@ func rolloutNotes(rollout *rolloutDecision, status *v1.ExportRolloutStatus, read
 	return rollout.plan.Notes
 }
 
-// phaseEvent returns the event for a rollout that has entered a new phase, or zero values if there is no event.
+// phaseEvent returns the event for a rollout that has entered a new phase, or zero values if there is nothing to
+// report.
 func phaseEvent(before, after *v1.ExportRolloutStatus) (eventType string, condition configsync.ConditionReason) {
 	switch {
 	case after.Phase == before.Phase && after.ID == before.ID:

@@ -107,7 +107,7 @@ func (g *group) needsSeed(o *observed) bool {
 }
 
 // seedCopies seeds or switches each export that needs it, and reports whether any export did. It sets seedProblem in
-// an export that can't. prepare makes an export's remaining reads, and says whether to go on with it.
+// an export that can't. prepare makes an export's remaining reads, and says whether to continue with it.
 func (r *reconciler) seedCopies(
 	ctx context.Context, g *group, prepare func(context.Context, *group, *observed) (bool, error),
 ) (seeded bool, _ error) {
@@ -243,8 +243,8 @@ func (r *reconciler) readWorkloads(ctx context.Context, o *observed) error {
 	return nil
 }
 
-// statusAfterSwitch returns the status without everything that describes the old copy. What the export has learned
-// about its workload's pods, and about earlier content, stays.
+// statusAfterSwitch returns the status without everything that describes the old copy. The export's records of its
+// workload's pods, and of earlier content, stay.
 func (o *observed) statusAfterSwitch() v1.ConfigExportStatus {
 	old := o.export.Status.DeepCopy()
 	status := v1.ConfigExportStatus{SyncStatus: old.SyncStatus, TemplateHash: o.export.Spec.TemplateHash}
@@ -269,7 +269,7 @@ func (r *reconciler) writeSeed(ctx context.Context, o *observed) error {
 		return err
 	}
 	digest := o.digest(seed)
-	// Without its store, the export can't tell a missing original from one that is about to be deployed.
+	// Without its store, the export can't distinguish a missing original from an original that is about to be deployed.
 	mayStayEmpty := o.wantsEmptyCopy() && !o.needsSwitch() && o.readFailure().Reason == ""
 	// A returning template may find its content in the copy, where a rollout has put it.
 	lacksAnnotation := o.hasCopyPerTemplate() && o.object != nil && !o.hasUnchangedTemplateSeed()
@@ -306,7 +306,8 @@ func (r *reconciler) writeSeed(ctx context.Context, o *observed) error {
 	return nil
 }
 
-// missingOriginalProblem returns Ready for a copy that can't be seeded. That is no error if no workload uses the copy.
+// missingOriginalProblem returns Ready for a copy that can't be seeded. That is not an error if no workload uses the
+// copy.
 func (o *observed) missingOriginalProblem() configsync.ConditionReason {
 	reason := v1.ReasonSourceEmpty
 	if o.workloadsIgnoreCopy() {

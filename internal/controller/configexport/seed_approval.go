@@ -18,8 +18,8 @@ import (
 // reconcileTimeout, less the time for the seed itself.
 const approversTimeout = 4 * time.Second
 
-// chooseSeed returns the original's content, unless that is a change that the channel's approvers must approve. It
-// then returns the content that the export last delivered, and the change follows by its rollout. Waiting for the
+// chooseSeed returns the original's content, unless that content is a change that the channel's approvers must approve.
+// It then returns the content that the export last delivered, and the change follows by its rollout. Waiting for the
 // approval instead would leave the new template's pods without a copy.
 //
 // A return to delivered content needs no approval, like an undo. Nor does the content of a first install, whose

@@ -41,7 +41,7 @@ func (o *observed) missingSourceProblem(r readResult) configsync.ConditionReason
 	source := &o.export.Spec.Source
 	if o.export.Spec.CopyOf != "" {
 		// A copy of a ConfigMap may be empty. Where that would be wrong, observeOriginal has already substituted
-		// other content, such as what the copy holds now.
+		// other content, such as the copy's current content.
 		return configsync.ConditionReason{}
 	}
 	if len(source.Keys) > 0 {

@@ -22,7 +22,7 @@ type source interface {
 	report(ctx context.Context, v store.Verdict) (*store.Document, error)
 	// readChannel returns the export's channel, or the zero value if it is missing or can't be read.
 	readChannel(ctx context.Context) store.Channel
-	// lastRollout returns the channel's running or last rollout, or the zero value if that is unknown.
+	// lastRollout returns the channel's running or last rollout, or the zero value if the rollout is unknown.
 	lastRollout(ctx context.Context) store.Rollout
 }
 
@@ -57,7 +57,7 @@ func (s *storeSource) readLiveKeys(ctx context.Context) (content, error) {
 	return s.readWithoutChannel(ctx, "", s.served.layers)
 }
 
-// readWithoutChannel reads a release, or the live keys if release is "". layers, unless nil, are the channel's.
+// readWithoutChannel reads a release, or the live keys if release is "". layers, unless nil, are the channel's layers.
 func (s *storeSource) readWithoutChannel(ctx context.Context, release string, layers []string) (content, error) {
 	spec := s.spec
 	spec.Source = *withLayers(&spec.Source, layers)

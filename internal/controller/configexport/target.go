@@ -62,7 +62,7 @@ func (o *observed) digest(f files) string {
 	if !o.targetIsSecret() {
 		return plain
 	}
-	if o.digestKey == nil { // Only a paused export goes on without the key.
+	if o.digestKey == nil { // Only a paused export continues without the key.
 		return o.export.Status.Digest
 	}
 	// A keyed digest starts with an ID of its HMAC key, which shows whether a recorded digest used the same key.

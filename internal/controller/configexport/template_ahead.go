@@ -10,8 +10,8 @@ import (
 )
 
 // If all pod templates share one copy, a new template goes out at once, and the original's change follows after its
-// trial. After a withdrawal, the pods then stay on a combination that nobody wrote. This file detects that, so that
-// the status can advise a rollback.
+// trial. After a withdrawal, the pods then stay on a combination that no commit contains. This file detects that, so
+// that the status can advise a rollback.
 
 // podSpecsHash returns a hash of the workloads' pod specs, or "" if they are unknown or can't get ahead of the copy.
 func (o *observed) podSpecsHash() string {

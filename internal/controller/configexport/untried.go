@@ -66,7 +66,7 @@ func (g *group) chooseHold(o *observed) holdKind {
 	return noHold
 }
 
-// needsHold reports whether an export's stable content is untried, so that a hold must begin or go on.
+// needsHold reports whether an export's stable content is untried, so that a hold must begin or continue.
 func (g *group) needsHold(o *observed) bool {
 	isHolding := o.export.Status.Untried != nil
 	if !o.hasNewSource() && !o.releaseDiffersFromSeed() {
@@ -126,7 +126,7 @@ func (o *observed) hasNewSource() bool {
 	return status.SourceHash != o.sourceHash()
 }
 
-// stableDigest returns the digest of the stable content, or "" if that can't be exported.
+// stableDigest returns the digest of the stable content, or "" if that content can't be exported.
 func (o *observed) stableDigest() string {
 	if o.contentProblem(o.stable).Reason != "" {
 		return ""

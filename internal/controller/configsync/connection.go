@@ -25,7 +25,7 @@ import (
 const (
 	dialTimeout    = 3 * time.Second
 	requestTimeout = 10 * time.Second
-	// maxReplyBytes leaves an export room for quoting, metadata and overridden values.
+	// maxReplyBytes leaves an export space for quoting, metadata and overridden values.
 	maxReplyBytes = 4 * v1.MaxConfigBytes
 )
 

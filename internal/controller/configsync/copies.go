@@ -8,7 +8,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// This file has what several controllers must know about a ConfigExport's copy.
+// This file has the facts that several controllers must know about a ConfigExport's copy.
 
 var templateHashPattern = regexp.MustCompile(`^[0-9a-f]{1,10}$`)
 

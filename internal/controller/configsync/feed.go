@@ -144,7 +144,7 @@ func (f *feed) run(ctx context.Context, retry time.Duration, opened func(), chan
 	}, retry)
 }
 
-// stream runs one watch from a resource version, or from now if that is "". It returns the version for the next
+// stream runs one watch from a resource version, or from now if the version is "". It returns the version for the next
 // watch.
 func (f *feed) stream(
 	ctx context.Context, version string, opened func(), changed func(client.ObjectKey),

@@ -122,7 +122,7 @@ func (d *Driver) StoreCheckInterval(key client.ObjectKey) time.Duration {
 }
 
 // stillIdle reports whether the Kubernetes objects that a resource has read are unchanged and, with withStore,
-// whether IdleCheck.Unchanged holds. It checks Kubernetes first: a ConfigExport's Unchanged tells the store that
+// whether IdleCheck.Unchanged holds. It checks Kubernetes first: a ConfigExport's Unchanged reports to the store that
 // its pods still work, which is unknown while the API server doesn't respond.
 func (d *Driver) stillIdle(ctx context.Context, key client.ObjectKey, withStore bool) bool {
 	select {

@@ -29,7 +29,7 @@ func isInDomains(key string, domains []string) bool {
 	})
 }
 
-// InheritedLabels merges the labels of some objects, without those of trackingDomains and writerDomains. Later
+// InheritedLabels merges the labels of some objects, without the labels of trackingDomains and writerDomains. Later
 // objects win, and nil is skipped.
 func InheritedLabels(from ...client.Object) labels.Set {
 	inherited := labels.Set{}

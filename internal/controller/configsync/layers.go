@@ -28,7 +28,7 @@ func RolledOutPrefixes(channel *v1.ConfigChannel, set *v1.ConfigSet) (prefixes [
 }
 
 // HasOtherLayers reports whether a release and a channel both have layers, but not the same in the same order. prefix
-// and layers are the channel's.
+// and layers belong to the channel.
 func (s *Store) HasOtherLayers(ctx context.Context, name, prefix string, layers []string) (bool, error) {
 	if len(layers) == 0 {
 		return false, nil

@@ -56,7 +56,7 @@ var restingReasons = []string{
 	v1.ReasonChannelTaken,
 }
 
-// stoppedReasons are the Ready reasons of a ConfigChannel whose new keys get a rollout only after somebody acts, or
+// stoppedReasons are the Ready reasons of a ConfigChannel whose new keys get a rollout only after a person acts, or
 // at a retry.
 var stoppedReasons = []string{
 	v1.ReasonWithdrawn, v1.ReasonUndone, v1.ReasonNoKeys, v1.ReasonLayerEmptied, v1.ReasonRolloutRefused,
@@ -64,8 +64,8 @@ var stoppedReasons = []string{
 }
 
 // AwaitsRelease reports whether a channel's ConfigChannel has keys that aren't released yet. A file that the stable
-// release lacks may then still come, although its rollout may take hours. isUnderWay is set if that needs nobody to
-// act. After a failed read, both results are true.
+// release lacks may then still come, although its rollout may take hours. isUnderWay is set if no person has to act for
+// that. After a failed read, both results are true.
 func AwaitsRelease(
 	ctx context.Context, cache client.Reader, cluster client.ObjectKey, namespace, name string,
 ) (hasNewKeys, isUnderWay bool) {

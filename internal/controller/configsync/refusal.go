@@ -15,7 +15,7 @@ import (
 )
 
 // The store refuses a write or a rollout that would harm readers. In git, an override must hold for one change only. So
-// a resource's annotation names the digest of the refusal, and the store compares that.
+// a resource's annotation names the digest of the rejection, and the store compares that.
 
 // CommitPeriods is how far apart the resources of one commit may arrive, in units of Options.Period.
 const CommitPeriods = 4
@@ -23,7 +23,7 @@ const CommitPeriods = 4
 // refusalDigest matches a digest. An annotation must not get away with "true", which would force every later change.
 var refusalDigest = regexp.MustCompile(`^[0-9a-f]{12}$`)
 
-// WithAnnotatedForce returns a context whose changes override the refusal that a resource's annotation names.
+// WithAnnotatedForce returns a context whose changes override the rejection that a resource's annotation names.
 func WithAnnotatedForce(ctx context.Context, resource client.Object) context.Context {
 	if digest := resource.GetAnnotations()[v1.AnnotationForce]; refusalDigest.MatchString(digest) {
 		return store.WithForceDigest(ctx, digest)
@@ -44,7 +44,8 @@ func BreaksRule(err error, rules ...string) bool {
 	return slices.ContainsFunc(Harms(err), func(harm store.Harm) bool { return slices.Contains(rules, harm.Rule) })
 }
 
-// describeHarms words a refusal with CodeHarmful. It names only the first harm, so that the remedy fits into a message.
+// describeHarms describes a rejection with CodeHarmful. It names only the first harm, so that the remedy fits into a
+// message.
 func describeHarms(refusal *store.Error) string {
 	if len(refusal.Harms) == 0 {
 		return refusal.Detail

@@ -148,7 +148,7 @@ func setCondition(status *v1.SyncStatus, name string, isTrue bool, reason Condit
 	return old.Reason
 }
 
-// writeStatus patches the status if after's differs from before's. It then records condition as an event, if that
+// writeStatus patches the status if after's differs from before's. It then records condition as an event, if condition
 // is a new failure.
 func (d *Driver) writeStatus(
 	ctx context.Context, before, after client.Object, oldReason string, condition ConditionReason,

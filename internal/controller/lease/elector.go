@@ -50,7 +50,7 @@ type Elector struct {
 	lock resourcelock.Interface
 }
 
-// NewElector returns an Elector for the Lease in a namespace or, if that is empty, in the pod's namespace. The
+// NewElector returns an Elector for the Lease in a namespace or, if namespace is empty, in the pod's namespace. The
 // manager must run no leader election of its own, and its rest.Config must be wrapped with Fence.
 func NewElector(mgr manager.Manager, namespace string, controllers Controllers) (*Elector, error) {
 	// NewResourceLock sets a timeout in its argument, which would end the controllers' watches.

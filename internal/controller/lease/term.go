@@ -16,7 +16,7 @@ var errTermEnded = errors.New("the operator no longer holds the leader election 
 
 // term is a resourcelock.Interface for one campaign, which knows until when its process may act.
 //
-// client-go's elector can't tell that. It counts its deadline from the start of its next attempt to renew, so
+// client-go's elector doesn't know that time. It counts its deadline from the start of its next attempt to renew, so
 // after a slow response or a pause of the process it still claims to lead while another replica does.
 type term struct {
 	resourcelock.Interface

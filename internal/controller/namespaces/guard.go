@@ -126,7 +126,7 @@ func (g *FinalizerGuard) Sync(ctx context.Context, namespace string) error {
 		return err
 	}
 	if live.DeletionTimestamp == nil {
-		return guardRole.release(ctx) // Somebody has deleted only the Role or its binding.
+		return guardRole.release(ctx) // An admin has deleted only the Role or its binding.
 	}
 	// The guard's Role doesn't permit listing ConfigExports, so this tests whether the controllers still have
 	// their own Role.

@@ -22,7 +22,7 @@ const requestTimeout = 20 * time.Second
 type Scope struct {
 	// Clusters are the namespaces in which the operator may manage RaftClusters.
 	Clusters []string
-	// Config are the namespaces in which it may manage ConfigSets, ConfigExports and ConfigChannels. Those of the
+	// Config are the namespaces in which it may manage ConfigSets, ConfigExports and ConfigChannels. The namespaces in the
 	// chart's configNamespaces aren't in Clusters.
 	Config []string
 	// Denials holds the API server's error for each namespace that Config lacks.

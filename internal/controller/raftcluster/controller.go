@@ -214,7 +214,7 @@ func (r *Reconciler) handleRejection(o *plan.Observed, next plan.Plan, err error
 			Message: rejection.reason(),
 			At:      o.Now,
 		})
-		// Reload the refusals, so that this reconcile's status already reports the new one.
+		// Reload the rejections, so that this reconcile's status already reports the new one.
 		o.RefusedExpansions = r.state.refusedExpansions.retain(key, uids(o.Claims))
 		return next, nil
 	}

@@ -24,7 +24,7 @@ type StoreOpener interface {
 	OpenStore(baseURL string, access Access) (*store.Client, error)
 }
 
-// syncDeclared syncs spec.access.rules and spec.store.namespaces if that is due. It returns the plan for the
+// syncDeclared syncs spec.access.rules and spec.store.namespaces if a sync is due. It returns the plan for the
 // state afterwards, in which the access mode may rise.
 func (r *Reconciler) syncDeclared(ctx context.Context, o *plan.Observed, next plan.Plan) plan.Plan {
 	request, due := plan.DueSync(o, next)

@@ -14,7 +14,7 @@ import (
 )
 
 // observeKeySecret reads the user's Secret of disk encryption keys into o.KeySecret, and keeps only their
-// fingerprints. A missing or invalid Secret is no error: it is recorded as a problem for the status.
+// fingerprints. A missing or invalid Secret is not an error: it is recorded as a problem for the status.
 func (r *Reconciler) observeKeySecret(ctx context.Context, o *plan.Observed) error {
 	spec := o.Cluster.Spec.Encryption
 	if spec == nil {

@@ -35,7 +35,7 @@ func newInternPool() internPool {
 	return internPool{values: lru.New(maxInternedValues)}
 }
 
-// intern returns the pool's copy of value. If the pool has none, intern adds value and returns it.
+// intern returns the pool's copy of value. If the pool has no copy, intern adds value and returns it.
 func intern[T any](pool internPool, value T) T {
 	encoded, err := json.Marshal(value)
 	if err != nil {

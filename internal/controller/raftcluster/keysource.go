@@ -56,7 +56,7 @@ type issuerDocument struct {
 }
 
 // ownToken describes the operator's ServiceAccount token, as a sample of the tokens that pods get. It is zero if
-// the operator has none.
+// the operator has no token.
 type ownToken struct {
 	keyID, issuer string
 	audiences     []string

@@ -44,7 +44,7 @@ var (
 		"Size in bytes of a RaftCluster's last verified backup.", []string{"namespace", "name"}, nil)
 )
 
-// isMeasured reports whether a condition is exported. AccessGuarded is left out where somebody has chosen not to
+// isMeasured reports whether a condition is exported. AccessGuarded is left out where the admin has chosen not to
 // enforce the rules, because False is normal there.
 func isMeasured(cluster *v1.RaftCluster, condition metav1.Condition) bool {
 	if condition.Type == v1.ConditionAccessGuarded {

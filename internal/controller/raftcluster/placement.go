@@ -146,7 +146,7 @@ func (p *placement) tolerates(node *corev1.Node) bool {
 type spreadLimit struct {
 	key     string
 	members int32
-	// needsLabel excludes the nodes without that label.
+	// needsLabel is set if the pod can't run on a node without the label key.
 	needsLabel bool
 }
 

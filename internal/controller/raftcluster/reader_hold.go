@@ -18,7 +18,7 @@ import (
 
 // A new or restored store may lack the values that the ConfigSets and ConfigChannels ask for. So its members may
 // refuse clients' reads until those resources have synced; see plan/reader_hold.go. This file lists the
-// resources, and tells the members when to serve readers.
+// resources, and notifies the members when they may serve readers.
 
 // configSetPage bounds the ConfigSets whose values are in memory, at up to 1 MiB each.
 const configSetPage = 16

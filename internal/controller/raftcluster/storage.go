@@ -19,7 +19,7 @@ import (
 // This file predicts on which nodes a new member would get a volume. It assumes that a provisioner serves every node.
 // Without one, the member needs a spare volume: an unbound PersistentVolume that an admin has created.
 //
-// The rules are those of FindMatchingVolume in k8s.io/component-helpers. A class that doesn't wait for the first
+// The rules follow FindMatchingVolume in k8s.io/component-helpers. A class that doesn't wait for the first
 // consumer may bind a spare volume of any node. That can't be predicted, so one usable spare is enough there too.
 
 const (

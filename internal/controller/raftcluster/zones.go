@@ -30,7 +30,7 @@ type zoneSource struct {
 	lastAttempt time.Time
 }
 
-// current returns the cached zones, and first refreshes them if that is due. A failed refresh keeps the last
+// current returns the cached zones, and first refreshes them if a refresh is due. A failed refresh keeps the last
 // result.
 func (s *zoneSource) current(ctx context.Context, reader client.Reader, o *plan.Observed) plan.Zones {
 	s.mu.Lock()

@@ -1,7 +1,7 @@
 // Package retry decides when the operator tries a withdrawn change again. There are three triggers:
 //
 //	an outage       readers begin to fail without the change, which may be their fix
-//	a new template  somebody has edited the workload that rejected the change
+//	a new template  a user has edited the workload that rejected the change
 //	a schedule      the trial pod never worked, or the evidence was inconclusive
 //
 // A change that a person withdrew is never retried.

@@ -80,7 +80,7 @@ var assets = sync.OnceValues(func() (map[string]*asset, error) {
 
 // Handler serves the console under /console/. It passes requests under
 // /console/tour-api/ to tour with their full path. tour may be nil. The page may
-// also connect to the origin that tokenOrigin returns, unless that is empty.
+// also connect to the origin that tokenOrigin returns, unless the origin is empty.
 func Handler(tour http.Handler, tokenOrigin func() string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		header := w.Header()

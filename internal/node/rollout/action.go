@@ -25,7 +25,7 @@ var ErrState = errors.New("not possible in the channel's state")
 func Start(c *config.Channel, release config.ReleaseRef, withoutSteps bool) *config.Channel {
 	next := *c
 	next.Rollout = config.Rollout{State: config.RolloutRunning, Release: release, Now: withoutSteps}
-	// Fleet holds a rollout's progress for each document, and Attempt its retries. Both start empty.
+	// Fleet holds a rollout's progress for each document. Attempt holds the rollout's retries. Both start empty.
 	next.Fleet = config.Fleet{}
 	next.Attempt = config.Attempt{}
 	if c.Stable == release {

@@ -25,7 +25,7 @@ type Choice struct {
 	// Rescue is set if Release is the candidate, and the reader reports that it fails on the stable release.
 	Last, Rescue bool
 	// Revert is set if the candidate has the values of the previous release.
-	// NeedsTrial tells an export not to skip its trial pod. It is set if the candidate has already failed in a
+	// NeedsTrial instructs an export not to skip its trial pod. It is set if the candidate has already failed in a
 	// trial of the reader's group, unless Rescue is set.
 	Revert, NeedsTrial bool
 	// MaxWait is the longest poll that keeps the reader from looking silent.
@@ -190,7 +190,7 @@ func (in *selectionInput) isSelected(c *config.Channel) bool {
 		return true
 	}
 	isCanary := in.roles.canary || in.name == c.Rollout.First // It goes first in its group, or in the whole rollout.
-	// The leader sets Cut so that enough hashes for the step's percentage lie below it.
+	// The leader sets Cut so that enough hashes for the step's percentage are below it.
 	inStepPercentage := in.hash < c.Rollout.Cut
 	return isCanary || inStepPercentage
 }

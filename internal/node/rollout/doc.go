@@ -55,7 +55,7 @@
 //	canaries.go   The leader picks canaries, and replaces the canaries that are gone.
 //	silence.go    The silence of an export, or of the operator's check, blocks the step.
 //	bake.go       A step waits for acceptances, the bake, new reports and checks.
-//	late.go       It goes on without late readers that the policy tolerates.
+//	late.go       It continues without late readers that the policy tolerates.
 //	steps.go      A step begins, or the rollout completes.
 //	percentage.go A step's percentage selects readers by the hashes of their names.
 //

@@ -7,7 +7,7 @@ import (
 
 // A rollout's step gives the candidate (the new release) to selected readers, and waits until they accept it by
 // reporting that they work. This file finds the readers that are late with that report, and decides whether the step
-// can go on without them. An export is a ConfigExport: one reader that reports for many pods. Times are durations
+// can continue without them. An export is a ConfigExport: one reader that reports for many pods. Times are durations
 // since the leader's reader table was created.
 
 // lateReaders summarizes the readers that a step waits for.
@@ -74,7 +74,7 @@ func (d *decider) joinCutoff() time.Duration {
 }
 
 // beyondTolerance returns late if the step must wait for these readers, and otherwise no readers. For example, if the
-// policy tolerates 3 failures and 1 reader has failed, 2 late readers can't change the result, so the step goes on.
+// policy tolerates 3 failures and 1 reader has failed, 2 late readers can't change the result, so the step continues.
 // It always waits for a late export, which represents many pods.
 func (d *decider) beyondTolerance(late lateReaders) lateReaders {
 	hasExport := late.count > 0 && late.example.isExport()

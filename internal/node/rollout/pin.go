@@ -22,7 +22,7 @@ func (d *decider) isListedSuspect(r *reader) bool { return slices.Contains(d.fle
 func (d *decider) isListedRetry(r *reader) bool { return slices.Contains(d.fleet.Retries, r.hash) }
 
 // pinFailedReaders rebuilds both lists. Their length is limited, and readers that are already listed have
-// priority, so that a newcomer doesn't interrupt their test of the stable release.
+// priority, so that a new reader doesn't interrupt their test of the stable release.
 func (d *decider) pinFailedReaders() {
 	listed, added := d.readersToPin()
 	if d.all.suspects+d.all.failingOnBoth == 0 {
@@ -39,7 +39,7 @@ func (d *decider) pinFailedReaders() {
 }
 
 // readersToPin returns the readers that belong in one of the lists. listed has those that the record already pins,
-// and added the newcomers.
+// and added has the new readers.
 func (d *decider) readersToPin() (listed, added pinnedReaders) {
 	for i := range d.readers {
 		r := &d.readers[i]

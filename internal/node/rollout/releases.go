@@ -33,7 +33,7 @@ type Retention struct {
 }
 
 // RetentionOf returns a namespace's retention. Channels keep fewer releases once the namespace's quota or the
-// store's is half full, because spare releases would otherwise take the room of new ones.
+// store's is half full, because spare releases would otherwise take the space of new ones.
 func RetentionOf(view *config.View, namespace string) Retention {
 	isHalfFull := func(used, quota int64) bool { return quota > 0 && 2*used >= quota }
 	usage := view.Namespace(namespace)
@@ -45,10 +45,10 @@ func RetentionOf(view *config.View, namespace string) Retention {
 }
 
 // Surplus returns the generated releases to delete before c generates another. For example, if c has live-r1 to
-// live-r5, it returns live-r1, so that c has five again afterwards. It never returns a release that is in use: one
-// that a channel serves, or can return to by an undo.
+// live-r5, it returns live-r1, so that c has five again afterwards. It never returns a release that is in use: a
+// release that a channel serves, or can return to by an undo.
 //
-// releases (oldest first) and channels are all those of the namespace. If the namespace has its limit of releases,
+// releases (oldest first) and channels cover the whole namespace. If the namespace has its limit of releases,
 // Surplus also prunes the other channels whose prefixes lie under allowedPrefix.
 func Surplus(
 	c *config.Channel, allowedPrefix string, releases []*config.Release, channels []*config.Channel, keep Retention,
@@ -78,7 +78,7 @@ func Surplus(
 			generated = generated[:excess]
 		}
 		unused := slices.DeleteFunc(generated, func(r *config.Release) bool { return isInUse(r, channels) })
-		// With a share of its own, a spared release stays. Otherwise it goes in its turn, like any other.
+		// With a share of its own, a spared release stays. Otherwise it goes in its turn, like any other release.
 		if keep.PerChannel+len(spared) <= share {
 			unused = slices.DeleteFunc(unused, func(r *config.Release) bool { return slices.Contains(spared, r) })
 		}
@@ -87,7 +87,7 @@ func Surplus(
 	return surplus
 }
 
-// recentlyReversed returns those of keep.Reversed that a channel would keep with an ample quota.
+// recentlyReversed returns the releases in keep.Reversed that a channel would keep with an ample quota.
 func recentlyReversed(generated []*config.Release, keep Retention) []*config.Release {
 	recent := generated[max(0, len(generated)-(KeptReleases-1)):]
 	return slices.DeleteFunc(slices.Clone(recent), func(r *config.Release) bool {

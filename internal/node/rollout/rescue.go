@@ -51,7 +51,7 @@ func (d *decider) awaitsRescuedReaders(group *readerGroup) bool {
 	return group.Rescued && !d.heardFromAll()
 }
 
-// nextRescueReader returns the hash of a group's rescue reader, or 0 if the group needs none.
+// nextRescueReader returns the hash of a group's rescue reader, or 0 if the group needs no rescue.
 func (d *decider) nextRescueReader(group *readerGroup) uint64 {
 	current := d.rescueReaderOf(group)
 	best := d.bestReader(func(r *reader) bool { return r.group == group && r.failsOnStable() }, compareForRescue)

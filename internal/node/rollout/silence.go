@@ -10,8 +10,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 )
 
-// A reader that falls silent may have been killed by the candidate, the release being rolled out. This file
-// handles the missing reports that can't be blamed on it. The Kubernetes operator reports for ConfigExports and
+// A reader that stops reporting may have been killed by the candidate, the release being rolled out. This file
+// handles the missing reports that can't be attributed to it. The Kubernetes operator reports for ConfigExports and
 // for a ConfigChannel's checks, and the candidate can't have stopped the operator. Likewise, a new leader can't
 // know why a document has lost its readers. Such silence only blocks the step, whose waiting time (the bake)
 // restarts afterwards.

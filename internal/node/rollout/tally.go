@@ -17,7 +17,7 @@ type tally struct {
 	readers, recent int
 	// allowingTrial counts the readers that may get the candidate before the last step. That excludes only
 	// exports that have left, or can't run an extra trial pod.
-	// presentAllowingTrial counts those of them that still report, or are expected back.
+	// presentAllowingTrial counts the subset that still reports, or is expected back.
 	allowingTrial, presentAllowingTrial int
 	// owingVerdict counts the readers that the rollout must wait for; see reader.owesVerdict.
 	owingVerdict int
@@ -37,7 +37,7 @@ type tally struct {
 	trying int
 
 	// failingOnStable counts the readers that fail on the stable release.
-	// rescued counts the subset that works on the candidate, and failingOnBoth the subset that has failed on it too.
+	// rescued counts the subset that works on the candidate. failingOnBoth counts the subset that has failed on it too.
 	failingOnStable, rescued, failingOnBoth int
 
 	// These count readers that failed on the candidate. A regressed reader works on the stable release, a
@@ -65,7 +65,7 @@ type tally struct {
 	// status doesn't change with each report.
 	skippedImporter *reader
 
-	// fromRescued is the evidence from readers that work only on the candidate, and fromAccepted the evidence
+	// fromRescued is the evidence from readers that work only on the candidate. fromAccepted is the evidence
 	// from the other readers that accept it.
 	fromAccepted, fromRescued evidence
 }

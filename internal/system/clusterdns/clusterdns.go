@@ -24,7 +24,7 @@ var localDomain = sync.OnceValue(func() string {
 })
 
 // parseDomain finds the cluster domain in the text of resolv.conf. A kubelet writes the search domains
-// NAMESPACE.svc.DOMAIN, svc.DOMAIN and DOMAIN, before those of the machine.
+// NAMESPACE.svc.DOMAIN, svc.DOMAIN and DOMAIN, before the domains of the machine.
 func parseDomain(resolvConf string) string {
 	var search []string
 	for line := range strings.Lines(strings.ToLower(resolvConf)) {

@@ -11,7 +11,7 @@ import (
 
 // admit gives a new or detached connection a slot in its server, and evicts others if needed. The caller must
 // close the evicted connections. If wait isn't nil, no slot was free: the caller should retry when wait is
-// closed, or after retryAfter if that is positive.
+// closed, or after retryAfter if retryAfter is positive.
 func (c *Connections) admit(lc *limitedConnection) (
 	evicted []*limitedConnection, wait <-chan struct{}, retryAfter time.Duration,
 ) {

@@ -38,7 +38,7 @@ type Connections struct {
 	// MemoryIsShort reports whether the owner is calling ShedSlow to free memory. Set it before Listen.
 	MemoryIsShort func() bool
 
-	// maxOpen limits the number of connections, and maxWeight their memory. For example, a maxWeight of 300
+	// maxOpen limits the number of connections. maxWeight limits their memory. For example, a maxWeight of 300
 	// allows 100 connections in net/http, or 50 there and 150 detached.
 	maxOpen, maxWeight int
 	// These semaphores limit concurrent TLS handshakes, work after Detached.Wake, and returns to the server.

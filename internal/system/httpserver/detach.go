@@ -143,7 +143,7 @@ func (d *Detached) Finish() {
 		d.Abort()
 		return
 	}
-	// The read deadline above affects only a running read, and an idle connection may have none. So the timer
+	// The read deadline above affects only a running read, and an idle connection may have no such read. So the timer
 	// starts the read, which then fails and closes the connection.
 	d.idleTimer = time.AfterFunc(idleTimeout, lc.startRead)
 	if d.pending.Add(-1) == 0 {

@@ -18,7 +18,7 @@ var errClientGone = errors.New("the client disconnected while its TLS handshake 
 // readHello reads a part of a TLS connection's first message, and waits for the permit to compute the handshake.
 //
 // A client that gave up while it was queued has left its ClientHello behind. If the server answered those, the
-// queue could stay longer than the clients' timeout, and nobody would connect again. So readHello fails if the
+// queue could stay longer than the clients' timeout, and no client would connect again. So readHello fails if the
 // client has closed its side. That loses no request, because a TLS client can't send one before the server's
 // first write: crypto/tls accepts no early data.
 func (c *limitedConnection) readHello(p []byte) (int, error) {

@@ -26,7 +26,7 @@ type reply struct {
 	out *replyBuffer
 	// observe, if not nil, is called once with the status, before the header is written.
 	observe func(status int)
-	// length is the Content-Length, or negative if that is unknown. written counts the bytes that the handler wrote.
+	// length is the Content-Length, or negative if the length is unknown. written counts the bytes that the handler wrote.
 	length, written int64
 	// head is set for a HEAD request, and http10 for HTTP/1.0. closeAfter is set if the connection closes after
 	// the reply.

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// This file sheds load: it closes connections to free memory. A detached connection is one that Detach has taken
-// out of net/http while its request waits. One change can make all of those write at once.
+// This file sheds load: it closes connections to free memory. A detached connection has been taken by Detach out of
+// net/http while its request waits. One change can make all of those write at once.
 
 // sendBufferBytes estimates the kernel memory of a connection whose client
 // doesn't keep up; see limitUnsent.

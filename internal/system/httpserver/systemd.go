@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// NotifyReady tells systemd that the program is ready, if it runs in a unit of Type=notify.
+// NotifyReady notifies systemd that the program is ready, if it runs in a unit of Type=notify.
 func NotifyReady(log *slog.Logger) {
 	socket := os.Getenv("NOTIFY_SOCKET")
 	if socket == "" {

@@ -34,7 +34,7 @@ type Discovery struct {
 	Scopes     []string `json:"scopes_supported"`
 }
 
-// NewClient returns a client for a provider. It trusts the PEM certificates in ca or, without any, the system's CAs.
+// NewClient returns a client for a provider. It trusts the PEM certificates in ca or, if ca is empty, the system's CAs.
 func NewClient(ca string) *http.Client {
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, MaxResponseHeaderBytes: maxReplyBytes,

@@ -24,7 +24,7 @@
 //
 // # Renewal
 //
-// [Policy.Next] takes the time and the stored certificates, and returns what to store
+// [Policy.Next] takes the time and the stored certificates, and returns the state to store
 // next. [Policy.Follow] does the same for a CA that the user supplies. Both rotate a CA
 // in three steps: trust the new CA, issue its certificates, drop the old CA. Members
 // that reload between the steps always trust each other.

@@ -107,7 +107,7 @@ func RequireIdentity(id Identity) func(*x509.Certificate) error {
 	return func(certificate *x509.Certificate) error { return CheckIdentity(certificate, id) }
 }
 
-// describeHolder formats a certificate's identities for an error message, or its subject if it has none.
+// describeHolder formats a certificate's identities for an error message, or its subject if it has no identities.
 func describeHolder(certificate *x509.Certificate) string {
 	var names []string
 	for _, id := range Identities(certificate) {

@@ -10,7 +10,7 @@ import (
 // it the server lists none, because clients refuse large handshake messages.
 const maxHintBytes = 64 << 10
 
-// CAs returns the current CAs, or nil if s is nil or has none.
+// CAs returns the current CAs, or nil if s is nil or has no CAs.
 func (s *Store) CAs() *x509.CertPool {
 	if s == nil {
 		return nil

@@ -29,7 +29,7 @@ type Trust struct {
 // the required leaf certificates by holder. Follow never needs an earlier CA's key.
 //
 // A new CA joins the bundle at once. Certificates of an earlier CA stay in use for Overlap, or for half of their
-// remaining lifetime if that is shorter. One more Overlap after their replacement, the earlier CA leaves the
+// remaining lifetime if that half is shorter. One more Overlap after their replacement, the earlier CA leaves the
 // bundle.
 //
 // The bundle holds the supplied CA itself, even if it is an intermediate. Its root may sign for other parties,
@@ -84,7 +84,7 @@ func (p Policy) addToTrust(now time.Time, trust Trust, ca *CA) (trusted []*x509.
 			trusted = trusted[excess:]
 		}
 	}
-	// Start the overlap now if the CA is new, or if the recorded start is missing or lies in the future.
+	// Start the overlap now if the CA is new, or if the recorded start is missing or is in the future.
 	if isNew || trust.Since.IsZero() || trust.Since.After(now.Add(p.Skew)) {
 		return trusted, now.UTC().Truncate(time.Second)
 	}

@@ -51,7 +51,7 @@ func pageOutTables(dir string) {
 }
 
 // advise calls madvise on the file mappings that match. An address may have been reused
-// meanwhile, so the advice must be one that never discards data.
+// meanwhile, so the advice must never discard data.
 func advise(advice uintptr, match func(inode, path string) bool) {
 	maps, err := os.ReadFile("/proc/self/maps")
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 // encrypted in the same way.
 
 const (
-	// A fork backup is named fork-<time>-<tag>.fork, and lies in the data directory.
+	// A fork backup is named fork-<time>-<tag>.fork, and is in the data directory.
 	forkPrefix     = "fork-"
 	forkSuffix     = ".fork"
 	forkTimeLayout = "20060102T150405.000Z"

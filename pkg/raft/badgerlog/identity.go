@@ -70,7 +70,7 @@ func NewMemberID() raft.MemberID {
 }
 
 // Format makes dir the data directory of a new member, and returns when the identity is
-// durable. It creates dir if needed, and refuses one that isn't empty.
+// durable. It creates dir if needed, and refuses a directory that isn't empty.
 func Format(dir string, id Identity) error {
 	if err := id.Validate(); err != nil {
 		return err

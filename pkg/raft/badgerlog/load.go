@@ -32,7 +32,8 @@ func (l *Log) load() error {
 	if err != nil {
 		return err
 	}
-	// Compare the intact log with what the member had acknowledged, to detect lost entries and votes.
+	// Compare the intact log with the entries and votes that the member had acknowledged, to detect lost entries and
+	// votes.
 	if err := l.recoverState(hasRecords, baseMoved); err != nil {
 		return err
 	}

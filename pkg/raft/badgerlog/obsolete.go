@@ -12,9 +12,9 @@ type indexRange struct {
 	last  raft.Index
 }
 
-// obsoleteRanges tracks the entries that are no longer in the log but still have records in a segment. They lie
-// before the log's start after a compaction, or past its end after a truncation. Their values are never read.
-// Each batch deletes some of them, so neither a compaction nor a truncation has to wait for deletions.
+// obsoleteRanges tracks the entries that are no longer in the log but still have records in a segment. They are before
+// the log's start after a compaction, or past its end after a truncation. Their values are never read. Each batch
+// deletes some of them, so neither a compaction nor a truncation has to wait for deletions.
 type obsoleteRanges struct {
 	// ranges are disjoint and in ascending order.
 	ranges []indexRange
@@ -48,7 +48,7 @@ func (o *obsoleteRanges) markObsolete(first, last raft.Index) {
 }
 
 // replace marks entry i as live, because it is about to be written as the given number of records. It returns
-// the entry's previous record count if that was above 1, and otherwise 0. The caller must delete the surplus
+// the entry's previous record count if the count was above 1, and otherwise 0. The caller must delete the surplus
 // records.
 func (o *obsoleteRanges) replace(i raft.Index, parts int) (old int) {
 	old = o.parts[i]

@@ -93,7 +93,7 @@ func (l *Log) rebuild(ctx context.Context, identity Identity, final func(raft.St
 		return err
 	}
 	if err = to.copyFrom(ctx, l); err == nil {
-		// Choose a term above all that the member knew, including the term of entries that its disk has lost.
+		// Choose a term above every term that the member knew, including the term of entries that its disk has lost.
 		term := max(l.state.HardState.Term, l.view.Load().term(l.state.Last), l.state.Watermark.Term) + 1
 		err = to.Save(&raft.Write{
 			HardState:        raft.HardState{Term: term, Vote: identity.Member, Commit: l.state.HardState.Commit},

@@ -62,7 +62,7 @@ func (l *Log) recoverState(hasRecords, baseMoved bool) error {
 }
 
 // verifyWatermark returns ErrDamaged if the log has the watermark's index and term with a different chain hash.
-// Raft's Log Matching property rules that out, so no entry can be trusted. A different term at that index is no
+// Raft's Log Matching property rules that out, so no entry can be trusted. A different term at that index is not an
 // error: the member had this log at another time, and recoverState checks whether it is recent enough.
 func (l *Log) verifyWatermark(mark position) error {
 	v := l.view.Load()

@@ -99,7 +99,7 @@ func (s *sealer) overhead() int {
 	return sealOverhead
 }
 
-// seal encrypts value, into buffer if that is large enough. aad is the additional authenticated data, such as
+// seal encrypts value, into buffer if buffer is large enough. aad is the additional authenticated data, such as
 // the record's key. open needs the same aad, so a value can't be moved elsewhere.
 func (s *sealer) seal(buffer, value, aad []byte) []byte {
 	if s == nil {

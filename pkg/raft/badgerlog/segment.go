@@ -121,7 +121,7 @@ func (l *Log) segmentOptions(s *segment) badger.Options {
 	if l.options.LowMemory {
 		options.NumMemtables = 1
 		// Badger's table builder keeps every copy of a block that outgrows its size. With
-		// room for two of the largest records, it mostly needs 8 MiB instead of 24.
+		// space for two of the largest records, it mostly needs 8 MiB instead of 24.
 		options.BlockSize += 2 * partBytesMax
 	}
 	if s.small {

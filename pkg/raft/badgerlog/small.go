@@ -11,7 +11,7 @@ import (
 // At a flush, Badger holds two memtables and a table builder in Go's heap. With Options.LowMemory, a new segment is
 // therefore small: its memtables have a quarter of the usual size. Their transactions can't hold a large record, so a
 // large write first begins a normal segment. A small memtable can't replay a normal one's write-ahead log either, so
-// Open treats every segment that it finds as normal. Nothing on disk tells the two kinds apart.
+// Open treats every segment that it finds as normal. Nothing on disk distinguishes the two kinds.
 const (
 	smallTableBytes = memTableBytes / 4
 	// smallSegmentBytes is the rotation size of a small segment. It gives as many tables as a normal segment

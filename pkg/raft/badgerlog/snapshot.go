@@ -103,7 +103,7 @@ func (l *Log) writeSnapshot(
 	if err != nil {
 		return 0, err
 	}
-	// olderSnapshotBytes and partialSnapshotBytes tell Space how much disk space the next snapshot still needs.
+	// olderSnapshotBytes and partialSnapshotBytes let Space compute how much disk space the next snapshot still needs.
 	defer func() {
 		w.abandon()
 		if err == nil && suffix == snapshotSuffix {
@@ -343,7 +343,7 @@ func (l *Log) openNewestFile() (r *snapshotReader, err error) {
 
 // ReceiveSnapshot stores a snapshot that a leader streams. r must return an error, not
 // io.EOF, if the stream is cut short. The snapshot has no effect until Save installs it. The
-// log keeps the last maxReceived snapshots, so a new one doesn't evict one that is about to
+// log keeps the last maxReceived snapshots, so a new snapshot doesn't evict a snapshot that is about to
 // be installed. Close waits for a running Read of r.
 func (l *Log) ReceiveSnapshot(ctx context.Context, meta raft.SnapshotMeta, r io.Reader) error {
 	if err := l.beginCall(); err != nil {

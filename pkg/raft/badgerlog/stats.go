@@ -23,7 +23,7 @@ type Stats struct {
 	Dead uint64
 	// LogBytes is the disk space that the segments occupy.
 	LogBytes int64
-	// SnapshotIndex is the index of the newest snapshot, 0 for none.
+	// SnapshotIndex is the index of the newest snapshot, 0 if there is no snapshot.
 	SnapshotIndex raft.Index
 	// SnapshotsBytes is the disk space that all snapshot files occupy.
 	SnapshotsBytes int64

@@ -33,7 +33,7 @@ type wal struct {
 }
 
 // openWAL finds and syncs the write-ahead log files of a Badger that was just opened. The previous process may
-// have crashed before its sync, and this process treats all that it reads as durable.
+// have crashed before its sync, and this process treats everything that it reads as durable.
 func openWAL(dir string) (*wal, error) {
 	names, err := globNames(dir, "*.mem")
 	if err != nil {

@@ -48,7 +48,7 @@ func (c *Cluster) addWaiter(n *node, client string) raft.RequestID {
 	return id
 }
 
-// handleResult handles the leader's result for a client's request. It replies at once after a refusal or a
+// handleResult handles the leader's result for a client's request. It replies at once after a rejection or a
 // leadership transfer. Otherwise the client waits until its entry is applied.
 func (c *Cluster) handleResult(n *node, result raft.ProposalResult) {
 	i := slices.IndexFunc(n.waiting, func(w waiter) bool { return w.id == result.ID })

@@ -84,8 +84,8 @@ func (d *disk) end() raft.LogPosition {
 	return raft.LogPosition{Index: e.Index, Term: e.Term}
 }
 
-// replaceLog simulates data loss by replacing the log and the snapshot with those of rest. The hard state
-// survives. The disk becomes faulty if the new log is less up to date than the old one. If the disk is faulty
+// replaceLog simulates data loss by replacing the log and the snapshot with the log and the snapshot of rest. The hard
+// state survives. The disk becomes faulty if the new log is less up to date than the old one. If the disk is faulty
 // already, the comparison is with its log before the first loss, which ended at watermark.
 func (d *disk) replaceLog(rest disk) {
 	oldEnd := d.end()

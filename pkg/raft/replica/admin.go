@@ -49,7 +49,7 @@ func (l *Loop) resolveAdminRequest(r raft.ProposalResult) bool {
 		req.term = r.Term
 		if old := l.adminRequests.changing; old != nil {
 			// The core accepted a new change. So the old change's entry was either overwritten or
-			// completed by another leader, and the loop can't tell which.
+			// completed by another leader, and the loop can't determine which.
 			l.finishAdminRequest(old, Answer{Err: ErrOutcomeUnknown})
 		}
 		l.adminRequests.changing = req

@@ -2,7 +2,7 @@ package replica
 
 // Load counts a loop's pending requests.
 type Load struct {
-	// Proposals and ProposalBytes count the unanswered proposals, and Reads the unanswered
+	// Proposals and ProposalBytes count the unanswered proposals. Reads counts the unanswered
 	// read barriers.
 	Proposals     int
 	ProposalBytes int

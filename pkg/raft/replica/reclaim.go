@@ -208,7 +208,7 @@ func (l *Loop) handleSpaceMeasured(space raft.Space) {
 	l.core.SetReclaiming(l.shouldDelayWrites())
 }
 
-// handleTrimmed records the end of a trim, and tells the core where the log now begins. It then delivers the
+// handleTrimmed records the end of a trim, and reports to the core where the log now begins. It then delivers the
 // InstallSnapshot messages that were held back during the trim.
 func (l *Loop) handleTrimmed(e Trimmed) {
 	l.snapshots.inProgress, l.snapshots.storageBusy = false, false

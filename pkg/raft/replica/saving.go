@@ -52,10 +52,10 @@ const (
 	// chunkBytes is how much a throttledWriter writes between two pauses. A state machine serializes
 	// that much in about a millisecond.
 	chunkBytes = 256 << 10
-	// pauseFactor is the length of a pause, relative to the time that the last chunk took. A snapshot thus uses
+	// pauseFactor is the length of a delay, relative to the time that the last chunk took. A snapshot thus uses
 	// a quarter of a CPU and of the disk's time, whatever the size of the state.
 	pauseFactor = 3
-	// maxThrottlePause caps the pause, so that a stalled disk doesn't cause a long one.
+	// maxThrottlePause caps the delay, so that a stalled disk doesn't cause a long one.
 	maxThrottlePause = 100 * time.Millisecond
 )
 

@@ -23,7 +23,7 @@ func (e *unreadableSnapshotError) Error() string {
 }
 
 // snapshotSource reads the newest snapshot for one stream. It records the storage's errors, because a Sender's
-// result doesn't tell them from the network's.
+// result doesn't distinguish them from the network's.
 type snapshotSource struct {
 	storage Storage
 	failure atomic.Pointer[error]

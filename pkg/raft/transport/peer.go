@@ -90,7 +90,7 @@ type PeerStats struct {
 	Connected bool
 	// RoundTrip is the time that the last answered ping took, 0 before that.
 	RoundTrip time.Duration
-	// Sent counts messages handed to a connection, Received those that arrived.
+	// Sent counts messages handed to a connection. Received counts the messages that arrived.
 	Sent, Received uint64
 	// DroppedFull counts messages dropped because a queue was full, DroppedUnreachable
 	// because there was no connection, and DroppedTooLarge because they exceeded a frame.

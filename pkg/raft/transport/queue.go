@@ -105,8 +105,8 @@ func (q *queue) push(item queueItem) (dropped int, start bool) {
 	return dropped, start
 }
 
-// followsGap reports whether m's entries continue those of a dropped append. They would cross the link only to be
-// rejected. An empty append passes, so that its rejection tells the leader of the gap.
+// followsGap reports whether m's entries continue the entries of a dropped append. They would cross the link only to be
+// rejected. An empty append passes, so that its rejection notifies the leader of the gap.
 func (q *queue) followsGap(m *raft.Message) bool {
 	prev := raft.LogPosition{Index: m.LogIndex, Term: m.LogTerm}
 	return len(m.Entries) > 0 && q.gapEnd.Index != 0 && prev == q.gapEnd

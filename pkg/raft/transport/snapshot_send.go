@@ -164,7 +164,7 @@ func readResult(s *session) error {
 	return nil
 }
 
-// awaitRejection waits up to a second for the receiver's result. It returns the result if that is
+// awaitRejection waits up to a second for the receiver's result. It returns the result if the result is
 // ErrSnapshotRefused, and otherwise nil.
 func awaitRejection(result chan error) error {
 	select {

@@ -73,14 +73,14 @@ func (w *Writer) WriteWelcomeGossip(v *Welcome, g Gossip) error {
 	return w.writeControl(KindWelcome, &welcomeGossip{*v, g.truncated()}, MaxHelloBytes)
 }
 
-// HelloGossip decodes a frame of KindHello. Gossip is zero if the frame has none.
+// HelloGossip decodes a frame of KindHello. Gossip is zero if the frame has no gossip.
 func (f *Frame) HelloGossip() (Hello, Gossip, error) {
 	var v helloGossip
 	err := f.decodeControl(KindHello, &v)
 	return v.Hello, v.Gossip, err
 }
 
-// WelcomeGossip decodes a frame of KindWelcome. Gossip is zero if the frame has none.
+// WelcomeGossip decodes a frame of KindWelcome. Gossip is zero if the frame has no gossip.
 func (f *Frame) WelcomeGossip() (Welcome, Gossip, error) {
 	var v welcomeGossip
 	err := f.decodeControl(KindWelcome, &v)

@@ -102,7 +102,7 @@ func (c *contents) checkRead(o Operation) (problem string) {
 }
 
 // checkConditions checks that a transaction took the branch that its conditions select. It returns "" if it did,
-// or if that can't be determined.
+// or if the branch can't be determined.
 func (c *contents) checkConditions(o Operation) (problem string) {
 	if o.Outcome != Done && o.Outcome != Conflict {
 		return "" // The store may not have evaluated the conditions.

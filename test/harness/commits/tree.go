@@ -59,7 +59,7 @@ func (t Tree) isValid() bool {
 	})
 }
 
-// Want returns what the pods of an environment must run, in the form of Lines.
+// Want returns the values that the pods of an environment must run, in the form of Lines.
 func (t Tree) Want(environment string) string {
 	texts := map[string]string{}
 	for name, content := range t.merged(environment) {

@@ -113,7 +113,7 @@ func hasTag(name string) bool {
 	return found && before != "" && after != ""
 }
 
-// fullName adds the default registry to an image name without one, as the kubelet does. The registry is never
+// fullName adds the default registry to an image name without a registry, as the kubelet does. The registry is never
 // contacted.
 func fullName(name string) string {
 	first, _, found := strings.Cut(name, "/")

@@ -43,7 +43,7 @@ func revisionNumber(set *appsv1.ReplicaSet) int {
 type deployment struct {
 	*appsv1.Deployment
 	writes *Writes
-	// current has the Deployment's template. It is nil if that was changed during a pause.
+	// current has the Deployment's template. It is nil if the template was changed while the Deployment is paused.
 	current *appsv1.ReplicaSet
 	old     []*appsv1.ReplicaSet
 	pods    []*corev1.Pod
@@ -124,8 +124,8 @@ func (d *deployment) allSets() []*appsv1.ReplicaSet {
 	return append(slices.Clone(d.old), d.current)
 }
 
-// scalePaused follows spec.replicas during a pause. Unlike Kubernetes, it doesn't scale an unfinished update in
-// proportion, but only to zero.
+// scalePaused follows spec.replicas while the Deployment is paused. Unlike Kubernetes, it doesn't scale an unfinished
+// update in proportion, but only to zero.
 func (d *deployment) scalePaused() {
 	sets := d.allSets()
 	active := slices.DeleteFunc(slices.Clone(sets), func(set *appsv1.ReplicaSet) bool { return *set.Spec.Replicas == 0 })

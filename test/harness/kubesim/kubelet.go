@@ -16,7 +16,8 @@ const BackOffReset = 600
 // the state Terminated, and not yet the reason CrashLoopBackOff.
 const resyncSeconds = 60
 
-// NextBackOff returns the seconds of back-off that follow an earlier back-off. A container's first restart has none.
+// NextBackOff returns the seconds of back-off that follow an earlier back-off. A container's first restart has no
+// back-off.
 func NextBackOff(last int) int { return min(max(2*last, 10), 300) }
 
 // Kubelet runs the containers of pods whose restart policy is Always.

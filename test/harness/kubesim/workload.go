@@ -29,7 +29,7 @@ type Objects struct {
 	Pods        []*corev1.Pod
 }
 
-// Writes lists what a controller asks of the API server. A new pod may have only a GenerateName.
+// Writes lists the writes that a controller asks of the API server. A new pod may have only a GenerateName.
 type Writes struct {
 	Create, Delete []Object
 	// Update has the objects that the step has changed in place. Of the workload itself, it changes only the status.

@@ -270,7 +270,7 @@ func testInstall(k *storageKit) {
 	}
 }
 
-// testAdoption plays the repair of a parked (quarantined) member. A received snapshot replaces the member's own
+// testAdoption simulates the repair of a parked (quarantined) member. A received snapshot replaces the member's own
 // wrong snapshots, even a newer one.
 func testAdoption(k *storageKit) {
 	k.append(1, 1, 100)

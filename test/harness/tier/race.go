@@ -7,7 +7,7 @@ import (
 
 // CountsAllocations reports whether the test allocates as the shipped programs do. Under the race detector, a sync.Pool
 // drops a quarter of its buffers on purpose, so each match of a regexp costs 8 KiB. Only the run without the detector
-// can then judge the bytes.
+// can then check the bytes.
 func CountsAllocations() bool { return !HasRaceDetector() }
 
 // HasRaceDetector reports whether the test was built with -race, which changes speed and allocations.

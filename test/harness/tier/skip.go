@@ -8,7 +8,7 @@ import (
 )
 
 // Only package tier skips. A skip for a missing program must fail a strict run, and a test of another tier must not
-// count as skipped. t.Skip can't tell the two apart.
+// count as skipped. t.Skip can't distinguish the two.
 
 // StrictVariable is the environment variable that turns every skip into a failure, if it is 1.
 const StrictVariable = "STRICT"

@@ -33,7 +33,7 @@ const (
 
 var dimensionNames = []string{"Keys", "Channels", "Releases", "Rules", "Schemas", "Readers", "Namespaces"}
 
-// A Step is one small piece of work.
+// A Step is one small unit of work.
 type Step struct {
 	Name string
 	// GrowsWith has the dimensions with which the step's allocated bytes may grow.

@@ -297,7 +297,7 @@ func minThroughputRatio(minRatio float64) []target {
 	return []target{{metric: throughput, bound: minRatio}}
 }
 
-// renderBenchmark returns a benchmark of what rendering costs. Its baseline stores the finished document under a
+// renderBenchmark returns a benchmark of the cost of rendering. Its baseline stores the finished document under a
 // single key and reads that key, so it gets the same bytes without any rendering.
 func renderBenchmark(id, title string, l documentLoad) benchmark {
 	value := l
@@ -330,8 +330,8 @@ func readerMemoryBenchmark(title string, run workloadFunc) benchmark {
 	}
 }
 
-// bareServerBenchmark returns a benchmark that compares Conclave's long polls with those of a minimal server. If
-// secure is set, the readers use TLS.
+// bareServerBenchmark returns a benchmark that compares Conclave's long polls with the long polls of a minimal server.
+// If secure is set, the readers use TLS.
 func bareServerBenchmark(title string, secure bool) benchmark {
 	return benchmark{
 		id:           "F3",

@@ -130,7 +130,7 @@ type featureCost struct{ client, member usage }
 
 func (c featureCost) cpu() time.Duration { return c.client.cpu + c.member.cpu }
 
-// usageOf returns what a running process uses during some work.
+// usageOf returns the resources that a running process uses during some work.
 func usageOf(s *server, work func() error) (u usage, err error) {
 	if err := s.resetPeak(); err != nil {
 		return u, err

@@ -23,7 +23,7 @@ import (
 // featureTimeout limits one feature.
 const featureTimeout = 5 * time.Minute
 
-// featureRun is what the features of one input share.
+// featureRun is the state that the features of one input share.
 type featureRun struct {
 	// cli is the conclave program. dir has the input, and gets the agents' output.
 	cli, dir string
@@ -42,7 +42,7 @@ func (r *featureRun) close() {
 // commandRow runs a command in the input's directory, and expects its success.
 func commandRow(title, line string) feature { return exitRow(title, line, 0, "") }
 
-// refusalRow expects a refusal that names a cause. A usage error has the same exit status.
+// refusalRow expects a rejection that names a cause. A usage error has the same exit status.
 func refusalRow(title, line, cause string) feature { return exitRow(title, line, 2, cause) }
 
 // exitRow runs a command, and expects an exit status and a text in its output.
@@ -56,7 +56,7 @@ func exitRow(title, line string, status int, text string) feature {
 			cmd.Stdout = &problems
 		}
 		cmd.Env = []string{} // without the user's CONCLAVE_ variables
-		// A child's peak starts at that of its parent.
+		// A child's peak starts at the peak of its parent.
 		debug.FreeOSMemory()
 		if err := thisProcess().resetPeak(); err != nil {
 			return usage{}, err

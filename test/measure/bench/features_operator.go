@@ -45,7 +45,7 @@ func (f operatorFeature) measure(ctx context.Context, services int) (featureCost
 	return parseOperatorCost(string(out))
 }
 
-// parseOperatorCost reads the output of a benchmark, in which each figure precedes its unit.
+// parseOperatorCost reads the output of a benchmark, in which each number precedes its unit.
 func parseOperatorCost(out string) (cost featureCost, err error) {
 	words := strings.Fields(out)
 	figure := func(unit string) float64 {

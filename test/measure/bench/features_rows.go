@@ -8,7 +8,7 @@ import (
 	goclient "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// A feature is one use of the product through one interface. run returns what the client has used.
+// A feature is one use of the product through one interface. run returns the resources that the client has used.
 type feature struct {
 	via, title string
 	run        func(context.Context, *featureRun) (usage, error)

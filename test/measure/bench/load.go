@@ -25,7 +25,7 @@ type operation func(ctx context.Context, c client, random *rand.Rand) error
 
 // measurement holds one system's results in one round.
 type measurement struct {
-	// Operations counts the successful operations, and Failed the others.
+	// Operations counts the successful operations. Failed counts the others.
 	Operations, Failed int64
 	// Took is the duration of the measured load.
 	Took time.Duration
@@ -35,7 +35,7 @@ type measurement struct {
 	CPU time.Duration
 	// Resident is the servers' resident memory in bytes, at the end or while the readers wait.
 	Resident int64
-	// Restarted is their memory after a restart, and RestartPeak its peak since that restart.
+	// Restarted is their memory after a restart. RestartPeak is the peak since that restart.
 	Restarted, RestartPeak int64
 	// Idle is their memory before the readers connect.
 	Idle int64

@@ -53,7 +53,7 @@ func fileSystem(dir string) string {
 	return kind
 }
 
-// containsPath reports whether path is dir or lies below it.
+// containsPath reports whether path is dir or is below it.
 func containsPath(dir, path string) bool {
 	relative, err := filepath.Rel(dir, path)
 	return err == nil && relative != ".." && !strings.HasPrefix(relative, "../")

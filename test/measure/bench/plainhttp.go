@@ -16,7 +16,7 @@ import (
 // plainConnections is the number of keep-alive connections in plainReads.
 const plainConnections = 64
 
-// plainKey and plainValue are what plainReads reads.
+// plainKey and plainValue are the key and the value that plainReads reads.
 var (
 	plainKey   = keyName(0)
 	plainValue = valueOfSize(256)

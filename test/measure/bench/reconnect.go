@@ -125,7 +125,7 @@ func (r *reconnectRun) writeUntilReconnected(ctx context.Context) error {
 	return nil
 }
 
-// newStoreClient returns the client of one reader. It starts at the victim, and half of the readers go on to each
+// newStoreClient returns the client of one reader. It starts at the victim, and half of the readers fail over to each
 // surviving member.
 func (r *reconnectRun) newStoreClient(number int) (*goclient.Client, error) {
 	servers := r.fleet.cluster.processes()

@@ -23,7 +23,7 @@ func (p plan) wantsRound(bench benchmark, r result, took time.Duration) bool {
 		return true
 	case done >= p.maxRounds:
 		return false
-	// Extra rounds go on to an odd total, so that the median is the middle round.
+	// Extra rounds continue to an odd total, so that the median is the middle round.
 	case done > p.rounds && done%2 == 0:
 		return true
 	case took > extraRoundsTimeout:

@@ -33,7 +33,7 @@ const (
 	soakCycle = 2 * time.Second
 	// Each measurement of the peak takes soakCycle/soakPeakDivisor.
 	soakPeakDivisor = 6
-	// soakCycleWarmUp precedes both parts of a cycle, because each part starts its workers anew.
+	// soakCycleWarmUp precedes both parts of a cycle, because each part starts its workers again.
 	soakCycleWarmUp = soakCycle / soakPeakDivisor / 2
 )
 

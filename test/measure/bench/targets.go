@@ -28,8 +28,8 @@ type metric struct {
 	ownBaselineName string
 }
 
-// These are the metrics that targets can bound. Resident is the servers' memory, Idle their memory before the
-// readers connect, and Restarted their memory after a restart. Last is the time until the last waiting reader
+// These are the metrics that targets can bound. Resident is the servers' memory. Idle is their memory before the
+// readers connect. Restarted is their memory after a restart. Last is the time until the last waiting reader
 // has its reply.
 var (
 	throughput = metric{extract: measurement.throughput, unit: "/s", higherIsBetter: true}

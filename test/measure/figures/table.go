@@ -53,7 +53,7 @@ func formatRow(cells []string) string {
 	return "| " + strings.Join(cells, " | ") + " |"
 }
 
-// firstNumber returns the first number in a cell, or NaN if the cell has none.
+// firstNumber returns the first number in a cell, or NaN if the cell has no number.
 func firstNumber(cell string) float64 {
 	digits := strings.ReplaceAll(numberPattern.FindString(cell), ",", "")
 	number, err := strconv.ParseFloat(digits, 64)

@@ -10,9 +10,9 @@
 // one row can be measured again without the others. A run fails if a history of Conclave isn't linearizable, or if
 // one of its members doesn't return to the Service. A missed target doesn't fail it.
 //
-// A trial can play a scene instead of a fault (scenes.go). The members then have CPU quotas, and thousands of
+// A trial can run a scene instead of a fault (scenes.go). The members then have CPU quotas, and thousands of
 // readers wait for changes. A scene shows whether the cluster makes an overload worse. Unlike a fault, it has limits,
-// and a run fails unless Conclave stays within them. Two scenes instead write large values beside a slow follower, and
+// and a run fails unless Conclave stays within them. Two scenes instead write large values despite a slow follower, and
 // count the bytes that the members send (scenes_large.go).
 //
 // make bench-gray runs the faults, and make bench-overload the scenes, as root on Linux.

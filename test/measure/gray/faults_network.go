@@ -57,7 +57,7 @@ func (l *lab) filterOutbound(actions ...string) error {
 	return nil
 }
 
-// filterHost applies an action to all of the victim's packets, except those of its kubelet.
+// filterHost applies an action to all of the victim's packets, except the packets of its kubelet.
 func (l *lab) filterHost(action string) error {
 	return errors.Join(
 		l.filter(l.victim.namespace, fmt.Sprintf("iifname eth0 ip saddr != %s %s", kubeletIP, action)),

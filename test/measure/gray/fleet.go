@@ -106,7 +106,7 @@ func (f *fleet) resetCounts() {
 	}
 }
 
-// newSceneTransport returns a transport that trusts roots. The quotas are fitted to the cost of its key exchange.
+// newSceneTransport returns a transport that trusts roots. The quotas are sized for the cost of its key exchange.
 func newSceneTransport(roots *x509.CertPool) *http.Transport {
 	return &http.Transport{
 		DialContext:         (&net.Dialer{Timeout: sceneRequestTimeout}).DialContext,
@@ -178,7 +178,7 @@ func (f *fleet) watch(ctx context.Context) {
 	}
 }
 
-// readWatch reads one connection's events, and returns the pause before the next connection.
+// readWatch reads one connection's events, and returns the delay before the next connection.
 func (f *fleet) readWatch(ctx context.Context, c *http.Client, stream fleetStream) time.Duration {
 	delay := reconnectDelay()
 	var readers *readerCounts

@@ -68,7 +68,7 @@ func startHistory(ctx context.Context, l *lab) *historyRecorder {
 }
 
 // write puts the round's number, which makes each value unique, and records the operation. A failed write may
-// still take effect, so its outcome is unknown unless the server says that it rejected the write.
+// still take effect, so its outcome is unknown unless the server reports that it rejected the write.
 func (h *historyRecorder) write(ctx context.Context, round int, baseURL string) {
 	op := history.Operation{Worker: round, Kind: history.Put, Key: historyKey, Value: strconv.Itoa(round)}
 	got, err := h.send(ctx, &op, conclavePut(baseURL, historyKey, op.Value))

@@ -87,7 +87,7 @@ func (l *lab) close() {
 	}
 }
 
-// run starts the cluster, applies the fault or plays the scene, and returns the measurements.
+// run starts the cluster, applies the fault or runs the scene, and returns the measurements.
 func (l *lab) run(ctx context.Context) (*result, error) {
 	var kubelets sync.WaitGroup
 	defer kubelets.Wait()

@@ -87,7 +87,7 @@ func runIP(namespace string, commands ...string) error {
 	return executeScript(commands, "ip", "-n", namespace, "-batch", "-")
 }
 
-// setChain atomically replaces an nftables table with one that has a single chain.
+// setChain atomically replaces an nftables table with a table that has a single chain.
 func setChain(namespace, table, hook string, rules ...string) error {
 	opening := []string{
 		"table ip " + table, // Deleting a missing table would fail.

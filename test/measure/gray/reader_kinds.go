@@ -49,7 +49,7 @@ func newOneShotReader(name string, period time.Duration, read readFunc) *reader 
 	return r
 }
 
-// newKeepAliveReader makes one request a second, and keeps its connection until that is closed or times out.
+// newKeepAliveReader makes one request a second, and keeps its connection until the connection is closed or times out.
 func newKeepAliveReader(name string, read readFunc) *reader {
 	r := &reader{name: name}
 	r.run = func(ctx context.Context) {

@@ -16,7 +16,7 @@ const (
 	// referenceKey holds a counter that every reader follows. It is the only key below referencePrefix.
 	referenceKey    = referencePrefix + "n"
 	referencePrefix = "app/"
-	// writerKey gets the measured writes, bulkKey the load of a slow link, and historyKey the checked history.
+	// writerKey gets the measured writes. bulkKey gets the load of a slow link, and historyKey gets the checked history.
 	writerKey  = "other/writer"
 	bulkKey    = "other/bulk"
 	historyKey = "other/history"

@@ -39,7 +39,7 @@ type result struct {
 	NeverReturned []string
 	// History is the result of the linearizability check. It is nil for etcd and Consul.
 	History *historyStats
-	// Events lists what happened to the members since the fault began, such as "6.2s a unready".
+	// Events lists the members' changes since the fault began, such as "6.2s a unready".
 	Events  []string
 	Readers []readerStats
 	// Counts holds a scene's measurements, by the names of its measures.

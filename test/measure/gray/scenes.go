@@ -20,7 +20,7 @@ type scene struct {
 	cutsMember bool
 	// needsStaleness is set if the scene proves nothing unless a member turns stale.
 	needsStaleness bool
-	// slowsMember is set if the scene writes large values beside a slow follower. It has no fleet and no CPU quotas.
+	// slowsMember is set if the scene writes large values while a follower is slow. It has no fleet or CPU quotas.
 	slowsMember bool
 	// loopDevices gives each member its own file system on a block device.
 	loopDevices bool

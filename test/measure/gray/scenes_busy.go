@@ -21,7 +21,7 @@ func playBusy(ctx context.Context, s *stage) (counts, error) {
 		lowQuota   = 50
 		usualQuota = 100
 		shortage   = 30 * time.Second
-		// aftermath is how long the GETs go on after the shortage.
+		// aftermath is how long the GETs continue after the shortage.
 		aftermath = 20 * time.Second
 	)
 	if err := s.begin(ctx, lowQuota); err != nil {

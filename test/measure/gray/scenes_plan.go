@@ -31,7 +31,7 @@ type variant struct {
 	PeerTLS   bool
 	// Mixed is mixedHealthy or mixedCut if the first member runs the baseline, and otherwise empty.
 	Mixed string
-	// CPUFactor scales the quotas, after they are fitted to the machine.
+	// CPUFactor scales the quotas, after they are sized for the machine.
 	CPUFactor float64
 }
 
@@ -87,7 +87,7 @@ func (s *sceneSetup) scene() scene {
 	return found
 }
 
-// appliesTo reports whether a system can play the scene in a variant.
+// appliesTo reports whether a system can run the scene in a variant.
 func (s scene) appliesTo(system string, v variant) bool {
 	changesNodeOrFleet := v.LongPolls || v.PeerTLS || v.Mixed != ""
 	if s.soleMember && (changesNodeOrFleet || v.Members != usualMembers) {

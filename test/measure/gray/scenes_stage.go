@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// staleLogMessage is what a member of Conclave logs when it turns stale.
+// staleLogMessage is the message that a member of Conclave logs when it turns stale.
 const staleLogMessage = "this member is stale"
 
 // A stage is the running state of one scene: a lab, and the clients that overload it.
@@ -57,7 +57,7 @@ func (l *lab) prepareScene() error {
 	return l.issueCertificates()
 }
 
-// playScene waits for the cluster, plays the trial's scene, and fills in the result.
+// playScene waits for the cluster, runs the trial's scene, and fills in the result.
 func (l *lab) playScene(ctx context.Context, r *result) error {
 	s, err := newStage(l)
 	if err != nil {
@@ -220,7 +220,7 @@ func (s *stage) staleReports(m *member) int64 {
 }
 
 // fleetCounts returns the counts that the scenes with a fleet share. The victim's counts are left out. The limits
-// judge the build under test, so a member that runs the baseline has counts of its own.
+// apply to the build under test, so a member that runs the baseline has counts of its own.
 func (s *stage) fleetCounts(gets, puts *tally) counts {
 	total := counts{redialsCount: s.fleet.dials.Load()}
 	// A request that found no endpoint has the member nil.

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// This file judges the results of scenes, and formats them.
+// This file checks the results of scenes, and formats them.
 
 // exceededLimits describes each count of a scene that is above its limit.
 func (r *result) exceededLimits() []string {

@@ -13,7 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/trust/pki"
 )
 
-// A sceneSystem is a store that can play the scenes with a fleet.
+// A sceneSystem is a store that can run the scenes with a fleet.
 type sceneSystem interface {
 	system
 	// getRequest returns a default read of a key.
@@ -28,7 +28,7 @@ type sceneSystem interface {
 type fleetStream interface {
 	// request returns the request that starts or resumes the watch.
 	request() request
-	// consume advances the position by a line. It reports true if the line sets the pause before a reconnection.
+	// consume advances the position by a line. It reports true if the line sets the delay before a reconnection.
 	consume(line string) (retry time.Duration, ok bool)
 }
 

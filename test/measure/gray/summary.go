@@ -22,18 +22,18 @@ const (
 	sameFaultPrefix = "The same, "
 )
 
-// A faultSummary formats the stored results, and keeps the earlier figures of each system that has none.
+// A faultSummary formats the stored results, and keeps the earlier results of each system that has no stored result.
 type faultSummary struct {
 	resultSet
 	earlier earlierSummary
 }
 
-// isKept reports whether a system's figures come from the earlier summary.
+// isKept reports whether a system's results come from the earlier summary.
 func (rs faultSummary) isKept(system string) bool {
 	return len(rs.ofSystem(system)) == 0 && slices.Contains(rs.earlier.systems, system)
 }
 
-// shownSystems returns the names of the systems that have a result or earlier figures.
+// shownSystems returns the names of the systems that have a stored or an earlier result.
 func (rs faultSummary) shownSystems() []string {
 	return slices.DeleteFunc(slices.Clone(systemNames), func(name string) bool {
 		return len(rs.ofSystem(name)) == 0 && !rs.isKept(name)

@@ -9,7 +9,7 @@ import (
 )
 
 // An earlierSummary is the summary of the faults that the page already has. A system without any stored result
-// keeps its figures from there, so that Conclave can be measured alone. The zero value has no figures.
+// keeps its results from there, so that Conclave can be measured alone. The zero value has no results.
 type earlierSummary struct {
 	text string
 	// systems lists the names of the systems in the order of the columns.

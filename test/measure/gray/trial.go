@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// trialVariable holds a trial as JSON, and tells a copy of this program to run it.
+	// trialVariable holds a trial as JSON, and instructs a copy of this program to run it.
 	trialVariable = "GRAY_TRIAL"
 	// setupAttempts limits how often a trial starts. On a busy machine, an election can change the role of the
 	// member that the fault is about to hit. A trial whose fault has begun is never repeated.
@@ -29,7 +29,7 @@ const (
 // a scene.
 type trial struct {
 	scenario
-	// Scene is nil unless the trial plays a scene. Its scenario is then the fault "none".
+	// Scene is nil unless the trial runs a scene. Its scenario is then the fault "none".
 	Scene  *sceneSetup `json:",omitempty"`
 	System string
 	// Program is the path of the system's server.

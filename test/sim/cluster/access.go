@@ -19,7 +19,7 @@ const kindAccess history.Kind = "access"
 
 // accessDecision records the state on which a node authorized a write.
 type accessDecision struct {
-	// author is the author to record for the write, or "" for none.
+	// author is the author to record for the write, or "" for no author.
 	author string
 	// documents holds the revisions of the access documents that cover the write, by namespace. The namespace ""
 	// is the whole store, and revision 0 means that there is no document.

@@ -13,7 +13,7 @@ import (
 // This file changes the store's settings, and tests feature.RetentionLevel. Some runs raise a store that already has
 // releases and pruned history to that level, and then set how many of each key's last writes the archive keeps.
 
-// settingsChange is what a kindSettings request asks for, beyond the run's fixed limits.
+// settingsChange is the change that a kindSettings request asks for, beyond the run's fixed limits.
 type settingsChange struct {
 	// level is the feature level, or 0 to keep the current one. versions is config.Settings.HistoryVersions.
 	level    uint64

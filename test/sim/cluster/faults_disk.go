@@ -9,7 +9,7 @@ import (
 )
 
 // mayLoseEntries reports whether the simulator may make n's disk lose acknowledged entries. If two of three
-// voters lost entries, the cluster couldn't tell what was committed, and would be right to stop. So such disks
+// voters lost entries, the cluster couldn't determine what was committed, and would be right to stop. So such disks
 // must remain a minority of the voters, in every configuration that may take effect.
 func (w *world) mayLoseEntries(n *node) bool {
 	for _, m := range w.possibleMemberships() {

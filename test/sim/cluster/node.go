@@ -34,7 +34,7 @@ type node struct {
 	machine *config.State
 	// store serves only watches. Reads and writes go directly to loop.
 	store *config.Store
-	// boot is a number that identifies this process start among those of all nodes.
+	// boot is a number that identifies this process start among the starts of all nodes.
 	boot uint64
 	// writing is the disk write in flight, or nil.
 	writing    *raft.Write
@@ -170,7 +170,7 @@ func (n *node) start() {
 	n.runEffects()
 }
 
-// openDisk opens the node's storage, and checks that it holds what the node had saved.
+// openDisk opens the node's storage, and checks that it holds the data that the node had saved.
 func (n *node) openDisk() {
 	w := n.w
 	if w.chance(0.3) {

@@ -74,13 +74,13 @@ type Options struct {
 
 	// Faults holds the relative weight of each kind of fault.
 	Faults [numFaultKinds]int
-	// FaultEvery is the mean time between random faults, or 0 for none.
+	// FaultEvery is the mean time between random faults, or 0 for no faults.
 	FaultEvery time.Duration
 	// Scenario is a pattern of correlated faults, in addition to the random ones.
 	Scenario scenario
-	// HashEvery is the number of log entries between comparisons of the members' state hashes, or 0 for none.
+	// HashEvery is the number of log entries between comparisons of the members' state hashes, or 0 for no comparisons.
 	HashEvery raft.Index
-	// ChangeEvery is the mean time between requests to change the membership or the leader, or 0 for none.
+	// ChangeEvery is the mean time between requests to change the membership or the leader, or 0 for no requests.
 	ChangeEvery time.Duration
 	// UncheckedNodes is how many nodes, from the first on, don't check for forked histories, as in 0.5.0.
 	UncheckedNodes int
@@ -115,7 +115,7 @@ type Options struct {
 	// another namespace (floor.go). It needs Releases.
 	Floors float64
 	// LargeValues is the probability that a value is large enough to be compressed in the log. Runs with Floors
-	// have too small a history for such values, and so have none.
+	// have too small a history for such values, and so have no large values.
 	LargeValues float64
 	// RaiseAt is the revision from which clients raise the store to feature.RetentionLevel, or 0 if they never do.
 	// They then set HistoryVersions (archive.go). It needs Releases.

@@ -37,7 +37,7 @@ import (
 //   - Responses and watch events are correct (operation, watcher).
 type oracle struct {
 	w *world
-	// disks holds the oracle's own record of what each member has saved.
+	// disks holds the oracle's own record of the data that each member has saved.
 	disks map[raft.MemberID]*shadowDisk
 	// leaderships holds the leaders' terms, in the order in which they were observed.
 	leaderships []*leadership

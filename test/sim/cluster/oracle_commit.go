@@ -4,8 +4,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// This file checks commits, votes and acknowledgements against the shadow disks, the oracle's own record of what
-// each member has saved. The oracle sees a node only once in each step, when the node emits its messages and
+// This file checks commits, votes and acknowledgements against the shadow disks, the oracle's own record of the data
+// that each member has saved. The oracle sees a node only once in each step, when the node emits its messages and
 // writes. A step can cover several events, so some checks must allow for states in between.
 
 // checkCommit checks a commit index that a member sends, saves or applies.

@@ -248,7 +248,7 @@ func (o *oracle) checkInstall(n *node, s *shadowDisk, meta *raft.SnapshotMeta) {
 
 // followsEarlierLeader reports whether a truncation comes from a leader whose term precedes the term that
 // committed the entry. For example, an entry of term 2 is committed only in term 4. The leader of term 3 may
-// lack it, and may overwrite it on a member that hasn't heard of term 4. That is legal, because this member
+// lack it, and may overwrite it on a member that hasn't learned of term 4. That is legal, because this member
 // wasn't part of the quorum that committed the entry.
 func (o *oracle) followsEarlierLeader(w *raft.Write, termBefore raft.Term) bool {
 	commitTerm := o.committedIn(w.TruncateFrom)

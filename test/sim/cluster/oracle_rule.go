@@ -11,7 +11,7 @@ import (
 // miss such a bug, so these rules are checked directly.
 //
 // The checks run after each step, in which node n has handled a batch of events. disk is the oracle's own record
-// of what n has saved and sent.
+// of the data that n has saved and sent.
 
 // maxPromotionLag is how many entries a learner may lack when it is promoted to voter.
 const maxPromotionLag = 256
@@ -53,7 +53,7 @@ func (o *oracle) checkMembershipChange(n *node, disk *shadowDisk, e *raft.Entry)
 
 // lastIndexWithLost returns the log's last index, counting entries that a disk fault has since removed. A
 // leader acts on acknowledgements: if a member acknowledged entry 90 and then lost entries 81 to 90, the leader
-// is right to assume 90 until it hears of the loss.
+// is right to assume 90 until it learns of the loss.
 func (s *shadowDisk) lastIndexWithLost() raft.Index {
 	longest := s.last()
 	for former := s.beforeLoss; former != nil; former = former.beforeLoss {

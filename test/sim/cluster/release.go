@@ -93,7 +93,7 @@ func (m *model) makeRelease(r *request) config.Result {
 	return config.Result{Outcome: config.OutcomeApplied, Revision: m.revision}
 }
 
-// deleteRelease deletes a release, if its prefix lies within r.Value and no channel serves it.
+// deleteRelease deletes a release, if its prefix is within r.Value and no channel serves it.
 func (m *model) deleteRelease(r *request) config.Result {
 	old := m.releasesAt(m.revision)[r.Key]
 	if old == nil || !strings.HasPrefix(old.prefix, r.Value) {

@@ -145,8 +145,8 @@ func (c *client) drawSteps(minSteps int) (steps []history.Step) {
 	return steps
 }
 
-// drawResend returns a request to resend, or nil. It usually picks the newest request if that has no result yet,
-// and sometimes an older one. Rarely, it returns a new request that misuses an old idempotency key.
+// drawResend returns a request to resend, or nil. It usually picks the newest request if that request has no result
+// yet, and sometimes an older one. Rarely, it returns a new request that misuses an old idempotency key.
 func (c *client) drawResend() *request {
 	w := c.w
 	if len(c.resendable) == 0 {

@@ -197,7 +197,7 @@ func (o *oracle) checkForkedEffects(n *node, effects *replica.Effects) {
 }
 
 // saveFork simulates saving a copy of a forked node's state, which must include the whole lost history. After a
-// random delay, it tells the node that the copy is saved.
+// random delay, it notifies the node that the copy is saved.
 func (n *node) saveFork() {
 	if index := raft.Index(n.machine.View().Index); index != n.forked.last {
 		n.w.fail("%v saves its forked state at index %d, want %d", n, index, n.forked.last)

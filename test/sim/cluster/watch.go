@@ -171,7 +171,7 @@ func (wt *watcher) checkRevision(got *config.Revision) {
 	w.trace.note(traceWatchEvent, wt.node, uint64(wt.number), revision, uint64(len(changes)))
 }
 
-// checkBookmark checks a bookmark, the revision up to which the watch says that it has no more events. The
+// checkBookmark checks a bookmark, the revision up to which the watch reports that it has no more events. The
 // bookmark must neither go back nor skip a matching revision. checkBookmark then advances the cursor.
 func (wt *watcher) checkBookmark(cursor uint64) {
 	w := wt.w

@@ -56,7 +56,7 @@ func (w *world) planDrain(at int) {
 // planStoreEvent schedules a backup and restore, or a period in which the readers' reports reach the leader late.
 func (w *world) planStoreEvent(at int) {
 	// The check after a restore requires that readers never return from the new version to the old one. That is
-	// right for a good change, but not for one that a person reverts, for example.
+	// right for a good change, but not for a change that a person reverts, for example.
 	canCheckRestore := w.change == good && w.family == MixedFleet
 	if canCheckRestore && w.chance(50) {
 		w.at(w.between(commitAt-20, at+20), "backup", func() { w.backup = new(*w.channel) })

@@ -28,7 +28,7 @@ const (
 type interference struct {
 	// externalCause is the last cause that can explain a withdrawal.
 	externalCause externalCause
-	// looksLikeEvidence is set if Conclave can't tell a cause from a bad candidate. It may then withdraw the
+	// looksLikeEvidence is set if Conclave can't distinguish a cause from a bad candidate. It may then withdraw the
 	// candidate without a scheduled retry.
 	looksLikeEvidence bool
 	// failuresAfterTrial counts the externally caused failures of exports' pods, other than trial pods.
@@ -45,8 +45,8 @@ func (w *world) excuseWithdrawal(cause externalCause) {
 	}
 }
 
-// excuseFinalWithdrawal is like excuseWithdrawal, for a cause after which Conclave needn't retry, such as one that
-// it can't tell from a bad candidate.
+// excuseFinalWithdrawal is like excuseWithdrawal, for a cause after which Conclave needn't retry, such as a cause that
+// it can't distinguish from a bad candidate.
 func (w *world) excuseFinalWithdrawal(cause externalCause) {
 	if w.rolloutIsRunning() {
 		w.lastAttempt().externalCause = cause
@@ -80,7 +80,7 @@ func (p *pod) recordExternalCause(cause externalCause) {
 func (p *pod) excuseTrialFailure(cause externalCause) {
 	switch {
 	case cause == badImage:
-		// No excuse: the stable pods with this image fail too, so the operator can tell that the candidate isn't the
+		// No excuse: the stable pods with this image fail too, so the operator can see that the candidate isn't the
 		// cause.
 	case p.worked:
 		// Conclave blames the candidate if the pod worked first.
@@ -106,7 +106,7 @@ func (p *pod) excuseFailureAfterTrial(cause externalCause) {
 }
 
 // recordBaselineExit records an exit that the program has on every version. The operator learns from the pods on
-// the stable version how many exits are normal. It can't tell a further exit from a fault of the candidate, so
+// the stable version how many exits are normal. It can't distinguish a further exit from a fault of the candidate, so
 // that exit excuses a withdrawal. p.exits doesn't include this exit yet.
 func (p *pod) recordBaselineExit() {
 	if p.exits() >= p.app.baselineExitsSeen {

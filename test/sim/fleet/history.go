@@ -55,7 +55,7 @@ type appHistory struct {
 	sharedAt int
 	// rejectedAt is when the export last rejected a candidate.
 	rejectedAt int
-	// failedAt is the last time at which the workload as a whole failed, and healthyAt the last at which it
+	// failedAt is the last time at which the workload as a whole failed. healthyAt is the last time at which it
 	// didn't.
 	failedAt, healthyAt int
 	// baselineExitsSeen is the highest number of baseline exits of a pod on the stable version.
@@ -105,7 +105,7 @@ func (w *world) recordStart(r *config.Rollout) {
 	}
 	w.attempts = append(w.attempts, next)
 	for _, a := range w.apps {
-		// A program worked in the last second, and the leader has been in office long enough to have heard of it.
+		// A program worked in the last second, and the leader has been in office long enough to have learned of it.
 		a.hadWorkingReader = a.workedAt >= w.now-1 && w.now-w.electedAt > refillTime
 		a.secondsWithoutCapacity = 0
 		a.failedTrial = a.failedTrial && next.retry

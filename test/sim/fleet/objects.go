@@ -13,7 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
 )
 
-// This file converts a simulated workload to Kubernetes API objects. They are all that an export's controller
+// This file converts a simulated workload to Kubernetes API objects. They are everything that an export's controller
 // sees of its pods.
 
 const claimName = "data"

@@ -301,7 +301,7 @@ func (w *world) execute(decided *decision.Next) {
 }
 
 // postCheckResults gives the store's leader the results of the last round of Prometheus checks (passed, or still
-// pending). It sets the round's Posted, which tells the next decision that the leader has them.
+// pending). It sets the round's Posted, which shows the next decision that the leader has them.
 func (w *world) postCheckResults(decided *decision.Next) {
 	for _, check := range decided.Passed {
 		w.passes[check] = rollout.Pass{Step: uint64(w.round.Step), At: w.time()}

@@ -242,7 +242,7 @@ func (p *pod) runExitPattern() {
 	}
 }
 
-// baselineExit ends a container as its exitPattern demands. That is no failure, so a pod that was ready still
+// baselineExit ends a container as its exitPattern requires. That is not a failure, so a pod that was ready still
 // counts as working (inBaselineExit) until it is ready again.
 func (p *pod) baselineExit(c *container, code int) {
 	p.inBaselineExit = p.inBaselineExit || p.ready

@@ -238,7 +238,7 @@ func (a *app) rescueClockMustRestart() bool {
 	if a.needsCandidateSince <= storeDisruptedUntil {
 		return true
 	}
-	// Each deleted pod extends the deadline. One that is deleted after the first deadline begins a new wait.
+	// Each deleted pod extends the deadline. A pod that is deleted after the first deadline begins a new wait.
 	return a.podDeletedAt >= a.needsCandidateSince+maxRescueDelay
 }
 
@@ -254,7 +254,7 @@ func (w *world) checkSyncedStatus() {
 		return // It may have no pods that could fail.
 	}
 	if w.leaderIsNew() {
-		return // It may not have heard of the failures.
+		return // It may not have learned of the failures.
 	}
 	// The leader notices a dead reader after SilentAfter, and the operator reads that at its next reconcile.
 	timeToNotice := seconds(readertable.SilentAfter) + idleReconcileInterval

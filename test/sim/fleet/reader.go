@@ -16,7 +16,7 @@ const requestsPerSecond = 3
 // the methods below reach its fields as p.tracker, p.etag and so on.
 type reader struct {
 	tracker verdict.Tracker
-	// savedState is what the agent remembers across a restart of its container, such as a failure.
+	// savedState is the state that the agent remembers across a restart of its container, such as a failure.
 	savedState verdict.SavedState
 	// hasCopy is set once the agent has saved a stable document.
 	hasCopy bool
@@ -78,7 +78,7 @@ func (p *pod) report() client.Document {
 	return p.w.serveRequest(&p.app.source, p.name, &p.poll, p.verdict())
 }
 
-// verdict returns the tracker's verdict, reduced to what this kind of reader can report.
+// verdict returns the tracker's verdict, reduced to the facts that this kind of reader can report.
 func (p *pod) verdict() client.Verdict {
 	v := p.tracker.VerdictOn(p.etag)
 	switch p.app.kind {

@@ -139,7 +139,7 @@ func (a *app) checkPlan(plan *trial.Plan) {
 			a.w.fail("trial: the operator deleted the ready pod %s", name)
 		}
 	}
-	// This is what the app's first export reports to the store.
+	// This is the verdict that the app's first export reports to the store.
 	reported := plan.Exports[0].Verdict.State
 	sharesWithoutTrialPod := plan.ShareCandidate && len(plan.Trials) == 0
 	if sharesWithoutTrialPod && reported != client.ReaderRejected {
@@ -160,7 +160,7 @@ func (a *app) checkSyncedExport() {
 	if a.replicas == 0 {
 		return
 	}
-	// The operator takes it for normal that pods on the stable version exit after they have worked. So if a bad
+	// The operator considers it normal that pods on the stable version exit after they have worked. So if a bad
 	// stable version makes them exit that late, the export may stay Synced.
 	exitsAfterWorking := w.fault.after >= provenAfter && w.fault.symptom.endsContainer()
 	if w.isBad(w.stable()) && exitsAfterWorking {

@@ -128,7 +128,7 @@ func (w *world) chooseChange() {
 	}
 	w.change = oneOf(w, good, good, good, good, badForAll, badForAll, badForOne, badForOne,
 		neededByNewImage, renamed, goodWithBrokenImage, reverted)
-	// Without this draw, the seeds that TestRareSeeds lists would play other scenarios.
+	// Without this draw, the seeds that TestRareSeeds lists would run other scenarios.
 	w.chance(15)
 }
 
@@ -194,7 +194,7 @@ func (w *world) chooseMixedFleet() {
 func (w *world) chooseKind(documents int) readerKind {
 	kind := oneOf(w, supervisor, supervisor, supervisor, sidecar, sidecar, follow, script, wrapper, export)
 
-	// The leader can give the fix early to an app that fails on the stable release, but only if it hears of that.
+	// The leader can give the fix early to an app that fails on the stable release, but only if it learns of that.
 	isFirstApp := len(w.apps) == 0
 	willFailOnStable := w.change == reverted || (isFirstApp && w.comesWithImage())
 	canReportThat := kind == supervisor || kind == sidecar || kind == export
@@ -217,7 +217,7 @@ func (w *world) chooseDemandingWorkload() {
 	a := w.addApp(export, oneOf(w, 1, 2, 4, 8))
 	a.strategy = oneOf(w, rollingUpdate, rollingUpdate, rollingUpdate, a.strategy)
 	a.maxUnavailable = oneOf(w, a.replicas/4, 1)
-	// Of 10 workloads, 3 exit on every version, 2 have room for at most one extra pod, and 1 can't run two pods at
+	// Of 10 workloads, 3 exit on every version, 2 have capacity for at most one extra pod, and 1 can't run two pods at
 	// once.
 	switch w.random.IntN(10) {
 	case 0, 1, 2:

@@ -25,16 +25,16 @@ var (
 	SlowPods = Pods{init: 20, gate: 15, minReady: 30, start: 43}
 )
 
-// startStages has the stages of one app's pods. The zero value has none.
+// startStages has the stages of one app's pods. The zero value has no stages.
 type startStages struct {
-	// initSeconds is how long the init container runs, or 0 without one.
+	// initSeconds is how long the init container runs, or 0 without an init container.
 	initSeconds int
 	// initChecks is set if the init container checks the configuration. A crash that the program would have at its
 	// start then happens in the init container instead, even a crash that happens on every version.
 	initChecks bool
 	// forgetsInitRuns is set for a kubelet up to 1.35, which keeps only the restart count of a completed init container.
 	forgetsInitRuns bool
-	// gateSeconds is how long after the containers' first readiness the gate opens, or 0 without one.
+	// gateSeconds is how long after the containers' first readiness the gate opens, or 0 without a gate.
 	gateSeconds     int
 	minReadySeconds int
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // At the end of a simulated run, Run calls these checks for a rollout that still waits. Some waits are right: for
-// example, a full cluster may have no room for the pod that must test the candidate, the version being rolled out.
+// example, a full cluster may have no capacity for the pod that must test the candidate, the version being rolled out.
 // A status, such as the ConfigChannel's condition Ready (w.ready), must then tell a person what to do.
 
 // checkEndlessWait checks a rollout that hasn't ended long after the last event. Its wait needs an allowed
@@ -69,7 +69,7 @@ func (w *world) causeOfWait() string {
 }
 
 // lacksCapacityToUpdate reports whether a rolling update couldn't finish even without Conclave. For example, with 4
-// replicas, maxUnavailable 0 and room for 4 pods, no old pod may stop, and no new pod fits.
+// replicas, maxUnavailable 0 and capacity for 4 pods, no old pod may stop, and no new pod fits.
 func (a *app) lacksCapacityToUpdate() bool {
 	return a.shortage != noShortage && a.replicas-a.maxUnavailable >= a.capacity
 }

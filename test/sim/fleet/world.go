@@ -99,7 +99,7 @@ func (w *world) tick() {
 }
 
 // isOver reports whether the simulation can stop, because the fleet has converged or a deadline has passed. The
-// deadline is needed because some rollouts never end, such as one that waits for a person.
+// deadline is needed because some rollouts never end, such as a rollout that waits for a person.
 func (w *world) isOver() bool {
 	// Run all scheduled events. Also give the operator 30 s to start the commit's rollout: it first waits until the
 	// keys have stopped changing.

@@ -14,7 +14,7 @@ import (
 //   - A deploy seeds it: the copy gets the original's content at once, without a trial (NeedsSeed).
 //   - The channel changes it: the copy gets the stable release (unless AwaitsRelease), or a candidate that has
 //     passed its trial (unless IgnoresCandidate).
-//   - Somebody has deleted or edited it: the copy gets its recorded content back, and no pod restarts (IsDamaged).
+//   - A user has deleted or edited it: the copy gets its recorded content back, and no pod restarts (IsDamaged).
 //
 // A paused export writes nothing. Content is compared by its hash, the digest.
 
@@ -57,7 +57,7 @@ func HasUnreleasedTemplateSeed(status *v1.ConfigExportStatus) bool {
 	return status.TemplateHash != "" && HasFirstContent(status) && status.AwaitsRelease
 }
 
-// Facts is what a reconcile has read about a copy.
+// Facts holds a reconcile's observations about a copy.
 type Facts struct {
 	Export *v1.ConfigExport
 	// Copy, Original and Stable are the digests of the copy, the original and the stable release. Each is "" if that

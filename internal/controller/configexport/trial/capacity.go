@@ -7,8 +7,8 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// This file handles a cluster without room for trial pods. The trial yields, by scaling to zero, if the Deployment
-// needs the room, and may be waived (skipped) if the shortage lasts.
+// This file handles a cluster without capacity for trial pods. The trial yields, by scaling to zero, if the Deployment
+// needs the capacity, and may be waived (skipped) if the shortage lasts.
 //
 // A failing Deployment waits only 10 s for capacity for its trial, whatever its strategy. Its own failing pods use
 // that capacity, and a plain Deployment would replace them.
@@ -29,7 +29,7 @@ func (d *decider) planCapacity(trial *trackedTrial) {
 	d.trackShortage(trial)
 }
 
-// trackShortage records since when a trial has lacked capacity, and waives it once that has lasted too long.
+// trackShortage records since when a trial has lacked capacity, and waives it once the shortage has lasted too long.
 func (d *decider) trackShortage(trial *trackedTrial) {
 	tried := &d.state.candidate
 	w := trial.workload

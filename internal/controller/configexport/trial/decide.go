@@ -16,7 +16,7 @@ func Decide(in *Input) Plan {
 	own := g.nextOwnTrial()
 	if g.mayTryEdit() && own.RejectedTime == nil {
 		d := g.decide(g.editOffer(own), own)
-		// A rollout needn't wait for an edit that can't go on.
+		// A rollout needn't wait for an edit that can't continue.
 		holdsUpRollout := d.isBlocked() && g.isInRollout()
 		if !holdsUpRollout {
 			return d.plan
@@ -226,7 +226,7 @@ func (d *decider) repeatRejection() {
 	d.setReady(v1.ReasonProgressing, "The export waits for the channel to withdraw the candidate.")
 }
 
-// reportWaiting tells the channel that there is no verdict yet, and sets the Ready condition. WaitPods only delays
+// reportWaiting reports to the channel that there is no verdict yet, and sets the Ready condition. WaitPods only delays
 // the end of the channel's bake, and WaitProgress restarts it. WaitRoom restarts it too, and shows the user that the
 // candidate is blocked. It stands for any wait that needs the user's attention, not only for a lack of capacity.
 func (d *decider) reportWaiting(kind store.ReaderWait, format string, args ...any) {

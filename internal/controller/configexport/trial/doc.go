@@ -1,20 +1,20 @@
 // Package trial decides how ConfigExports with spec.rollout test a candidate and deliver it. It aims to reject a
-// change only if the change is worse than the running configuration. While it can't tell, a trial waits, and an
-// update is rejected as inconclusive. [Observe] and [ReplicaSet] translate from and to Kubernetes objects. Nothing
+// change only if the change is worse than the running configuration. While the evidence is unclear, a trial waits, and
+// an update is rejected as inconclusive. [Observe] and [ReplicaSet] translate from and to Kubernetes objects. Nothing
 // here does I/O or reads a clock. Package configexport and the fleet simulator call it.
 //
 // # Terms
 //
 //   - A group is the exports that share a channel and a workload. One decision serves them all.
 //   - The shared objects are the ConfigMaps and Secrets that the workloads' own pods read.
-//   - The stable content is what the pods run today, and the candidate is new content. Messages call the former the
-//     current or previous content, because it may have come untried with a pod template.
+//   - The stable content is the content that the pods run today, and the candidate is new content. Messages call the
+//     former the current or previous content, because it may have come untried with a pod template.
 //   - An offer names the candidate and the terms for trying it. The channel makes it in a rollout, and the group itself
 //     after an edit (own.go).
 //   - An attempt runs the candidate first in a trial, a ReplicaSet of extra (canary) pods that read a copy, and then
 //     in the update, which shares it and replaces the workloads' own pods. Only Deployments have trials.
 //   - A trial yields, by scaling to zero, while the workload's own pods lack a node or quota. A trial that finds no
-//     room may be waived (mayWaive), and the update then begins without it.
+//     capacity may be waived (mayWaive), and the update then begins without it.
 //   - A bake is the time for which pods must work without a break. The last bake follows the update. A rescue
 //     and a revert to recent values begin the update after a shorter bake (requiredBake).
 //   - An outage is a failure of a workload on the stable content. A rescue updates such a workload early, as it does
@@ -83,13 +83,13 @@
 // The stage is also None while the pods have neither the stable content nor a candidate, and once the shared candidate
 // has become stable. beginUpdate interrupts an outage unless all affected workloads fail.
 //
-// [CheckInvariants] lists what holds for every state and plan.
+// [CheckInvariants] lists the properties that hold for every state and plan.
 //
 // # Timers
 //
-// The offer has the bake and the timeout, after which a pod that was never ready fails, and a trial without room may be
-// waived. A bake ends a second later than it says, because Kubernetes truncates times (workingFor). durations.go lists
-// all other times.
+// The offer has the bake and the timeout, after which a pod that was never ready fails, and a trial without capacity
+// may be waived. A bake ends a second later than it says, because Kubernetes truncates times (workingFor). durations.go
+// lists all other times.
 //
 // # Where a new rule goes
 //
@@ -98,7 +98,7 @@
 //
 //	whether a pod works, fails or is blocked       classify in pods.go; missing_key.go
 //	how a pod's failures are counted               countFailures in history.go
-//	which exits are excused                        baseline_exits.go; baseline_learn.go
+//	which exits are ignored                        baseline_exits.go; baseline_learn.go
 //	whether a workload has an outage               stableHealthOf in stable.go; slow_start.go
 //	whether a workload can have a trial            package trialrule; allowsTrial
 //	whether a failed trial rejects, and its cause  compareWithStable (only in Trial) and causeInTrial in try.go

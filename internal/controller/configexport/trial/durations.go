@@ -19,7 +19,7 @@ const (
 	recoveryTime = 15 * time.Second
 	// rolloutGracePeriod is how long the update after an edit waits for a rollout to start, in case new keys were
 	// deployed together with the edit. Without that wait, a workload that has no trial pod would restart with the edited
-	// spec and the old keys, a combination that nobody wrote.
+	// spec and the old keys, a combination that no commit contains.
 	rolloutGracePeriod = 20 * time.Second
 	// unreadyLimit is how long a pod may be out of service before that counts, or counts again. It applies to a pod that
 	// was ready, that keeps failing, or that waits for the kubelet.

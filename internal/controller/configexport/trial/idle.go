@@ -17,7 +17,7 @@ func (d *decider) decideWithoutCandidate() {
 	updating := slices.ContainsFunc(d.monitored, func(w *Workload) bool { return w.hasOutdatedPod(d.now) })
 	switch {
 	case len(d.monitored) == 0:
-		// There are no pods to judge by. verdictOf reports that.
+		// There are no pods to check. verdictOf reports that.
 	case failure.exists():
 		d.verdict.State = store.ReaderRejected
 		d.verdict.Reason = failure.reason

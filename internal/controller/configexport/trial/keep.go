@@ -26,7 +26,7 @@ func ReportCrashLogs(pod *corev1.PodSpec) {
 	}
 }
 
-// planKeptPods plans to keep the last failed trial pod, and to delete all other kept pods. It gives up that pod
+// planKeptPods plans to keep the last failed trial pod, and to delete all other retained pods. It gives up that pod
 // too once the user reverts the change, or another pod lacks quota.
 func (d *decider) planKeptPods() {
 	// The user has reverted the change if no rollout runs, and the store's current keys give every export the
@@ -52,7 +52,7 @@ func (d *decider) planKeptPods() {
 	}
 }
 
-// somePodLacksQuota reports whether a quota blocks a pod of a trial or workload. A kept pod may be the cause,
+// somePodLacksQuota reports whether a quota blocks a pod of a trial or workload. A retained pod may be the cause,
 // because even a stopped pod counts for an object quota.
 func (d *decider) somePodLacksQuota() bool {
 	for name := range d.plan.Trials {
@@ -103,7 +103,7 @@ func (d *decider) failedPodNote(p *Pod) string {
 
 // logCommand returns the command that prints why the pod failed. container names the container that exited, or is "".
 // If the pod stops, it loses the log of its previous run. kubectl logs fails for a container that hasn't started, such
-// as one that waits for an init container.
+// as a container that waits for an init container.
 func (p *Pod) logCommand(namespace, container string, stops bool) string {
 	command := fmt.Sprintf("kubectl -n %s logs %s", namespace, p.Name)
 	runsAgain := slices.ContainsFunc(p.Exits, func(e Exit) bool { return e.Container == container && !e.Down })

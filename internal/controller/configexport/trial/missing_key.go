@@ -71,7 +71,7 @@ func blockOnForeignKeys(pods []Pod, isOwn func(kind, name string) bool) {
 // recordMissingKey sets the candidate's missingKey. It keeps the recorded key during the update, in which the exports'
 // objects have the candidate, and so no longer show what the stable content lacks.
 //
-// It begins no outage, which would also excuse a candidate's failures. Pods that serve without their file
+// It begins no outage, which would also hide a candidate's failures. Pods that serve without their file
 // are better than pods that crash, so the pods' own health still decides whether a failed candidate is rejected.
 func (d *decider) recordMissingKey() {
 	if d.state.phase.sharesCandidate() || d.state.phase == phaseRejected {

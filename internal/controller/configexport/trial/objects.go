@@ -19,8 +19,8 @@ import (
 // content, from a copy of the export's ConfigMap or Secret. This file builds that ReplicaSet, and finds the
 // references in a pod spec that must point to the copy.
 
-// ReplicaSet returns the ReplicaSet of a trial, scaled to zero. Its template is the Deployment's, with two more
-// labels, and refers to a copy instead of each changed export's ConfigMap or Secret.
+// ReplicaSet returns the ReplicaSet of a trial, scaled to zero. Its template is the Deployment's template, with two
+// more labels, and refers to a copy instead of each changed export's ConfigMap or Secret.
 //
 // Like the Deployment's own ReplicaSets, it has the template's labels, which an admission policy may require. It
 // has none of the Deployment's own labels and annotations, because GitOps tools would then prune it.

@@ -14,7 +14,7 @@ type offer struct {
 	fromEdit bool
 	// id is the ID of the running rollout or of the own trial's attempt, or 0.
 	id int64
-	// release names the candidate. It is empty if the group gets none, or if it changes no export.
+	// release names the candidate. It is empty if the group gets no candidate, or if it changes no export.
 	release string
 	// contents has each export's candidate, by the export's name.
 	contents map[string]Content

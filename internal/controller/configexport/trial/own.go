@@ -16,8 +16,8 @@ import (
 // ConfigMap or Secret. So the group offers that wanted content to itself, which the API calls an own trial.
 // Meanwhile, Export.Stable is the old content.
 //
-// The phases are those of any candidate. This file adds what the channel does in a rollout: it makes the offer,
-// times the last bake, and retries after a rejection.
+// The phases are the same as for any candidate. This file does the work that the channel does in a rollout: it makes
+// the offer, times the last bake, and retries after a rejection.
 
 // isUntried reports whether an export's wanted content differs from the content that it treats as stable.
 func (e *decodedExport) isUntried() bool { return e.wanted != nil && e.wanted.Digest != e.Stable }
@@ -145,7 +145,7 @@ func (g *group) editOffer(own *v1.ExportOwnTrial) offer {
 	return o
 }
 
-// isBlocked reports whether the candidate can't go on without a person.
+// isBlocked reports whether the candidate can't continue without a person.
 func (d *decider) isBlocked() bool {
 	return d.plan.Reason == v1.ReasonCandidateBlocked || d.withGroupFacts(d.verdict).Facts.Update == store.UpdateBlocked
 }

@@ -13,7 +13,7 @@ import (
 // BaselineExitMayExpire reports whether an export must keep polling to see a recurring exit stop.
 //
 // Suppose that pods crashed every 20 s during an incident. That entry expires once a pod has run for over 40 s,
-// but no watch event marks that moment. An idle export would keep the entry, and excuse the next change's crash
+// but no watch event marks that moment. An idle export would keep the entry, and ignore the next change's crash
 // loop.
 func BaselineExitMayExpire(status *v1.ExportRolloutStatus) bool {
 	return slices.ContainsFunc(decode(status).baselineExits, func(baseline v1.ExportHabit) bool {

@@ -41,7 +41,7 @@ func (d *decider) slowerThanTrialFailure(w *Workload) failure {
 }
 
 // slowRecoveryFailure returns a failure if w has no ready pod, and a pod of its current template has been
-// starting for startLimit. It applies only after earlier trouble: a confirmed outage, or a rejected candidate.
+// starting for startLimit. It applies only after earlier failures: a confirmed outage, or a rejected candidate.
 func (d *decider) slowRecoveryFailure(w *Workload) failure {
 	hasFailedBefore := d.state.outage.isConfirmed() || d.state.rejection.failure.exists()
 	if !hasFailedBefore || w.hasReadyPod() {

@@ -83,7 +83,7 @@ func (d *decider) mayRunCandidate(p *Pod) bool {
 	return p.turnedUnreadyByItself() && !p.Since.Before(d.state.sharedAt)
 }
 
-// stablePods returns w's pods that run the stable content, without those that have stopped for good.
+// stablePods returns w's pods that run the stable content, without those that have stopped permanently.
 func (d *decider) stablePods(w *Workload) (pods []*Pod) {
 	for i := range w.Pods {
 		if p := &w.Pods[i]; p.Ended == "" && !d.mayRunCandidate(p) {

@@ -8,8 +8,8 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// groupState is what a group carries from one decision to the next. status.go stores it in status.rollout. Its
-// parts are grouped by how long they last. A zero time means that the event hasn't happened.
+// groupState is the state that a group carries from one decision to the next. status.go stores it in status.rollout.
+// Its parts are grouped by how long they last. A zero time means that the event hasn't happened.
 type groupState struct {
 	// Only the functions in transitions.go change the phase, and reset the parts that belong to it.
 	phase phase
@@ -24,7 +24,7 @@ type groupState struct {
 
 	// The rest outlasts a candidate.
 
-	// sharedAt is when the workloads got a candidate. It is zero once that is stable, or no pod may run it. So in
+	// sharedAt is when the workloads got a candidate. It is zero once the candidate is stable, or no pod may run it. So in
 	// a phase that doesn't share the candidate, it means that a rollback is running.
 	sharedAt      time.Time
 	outage        outage
@@ -70,7 +70,7 @@ const (
 // sharesCandidate reports whether the shared objects should hold the candidate.
 func (p phase) sharesCandidate() bool { return p == phaseUpdating || p == phaseUpdated }
 
-// candidate identifies the content under test, and holds what its attempts have in common.
+// candidate identifies the content under test, and holds the state that its attempts share.
 type candidate struct {
 	// id and release come from the offer.
 	id      int64
@@ -117,7 +117,7 @@ type rejection struct {
 	// setup is the setupHash at the rejection. setupChanged is set once the workloads work with another.
 	setup        string
 	setupChanged bool
-	// setAside is set if the rollout goes on, but has stopped offering the candidate to the group, as in a halt.
+	// setAside is set if the rollout continues, but has stopped offering the candidate to the group, as in a halt.
 	setAside bool
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // record is one export's decoded status.rollout. A new field of the resource needs a line in decode and in encode.
-// The resource's fields stay flat, unlike those of groupState, because released operators wrote them that way.
+// The resource's fields stay flat, unlike the fields of groupState, because released operators wrote them that way.
 type record struct {
 	groupState
 	// digest is the digest of this export's candidate.
@@ -55,7 +55,8 @@ func decode(status *v1.ExportRolloutStatus) record {
 	return record{groupState: state, digest: status.Digest, wantedHash: status.StableHash}
 }
 
-// decodeAttempt also reads the origins of version 0.11.0, which stored each as a pod with a special owner.
+// decodeAttempt decodes an attempt from the status. It also reads the origins of version 0.11.0, which stored each as a
+// pod with a special owner.
 func decodeAttempt(status *v1.ExportRolloutStatus) attempt {
 	decoded := attempt{origins: slices.Clone(status.Origins), inconclusive: status.Excused}
 	for _, pod := range status.Pods {

@@ -16,7 +16,7 @@ import (
 // beginTrial moves from phaseIdle to phaseTrial. From an update, it goes back one phase, and keeps the evidence.
 func (s *groupState) beginTrial() { s.phase = phaseTrial }
 
-// beginUpdate moves from phaseTrial to phaseUpdating. waived names the Deployments whose trials found no room.
+// beginUpdate moves from phaseTrial to phaseUpdating. waived names the Deployments whose trials found no capacity.
 // allFail says whether every affected workload fails on the stable content.
 func (s *groupState) beginUpdate(now time.Time, waived []string, allFail bool) {
 	s.phase = phaseUpdating
@@ -48,7 +48,7 @@ func (s *groupState) returnToStable(now time.Time) {
 
 // reject moves from any other phase to phaseRejected. setup is the setupHash.
 func (s *groupState) reject(f failure, cause store.WithdrawalCause, setup string) {
-	// Record a rescue that didn't help, so that learnExitsInRescue excuses more crashes in the next attempt.
+	// Record a rescue that didn't help, so that learnExitsInRescue ignores more crashes in the next attempt.
 	if s.outage.isConfirmed() && s.phase.sharesCandidate() {
 		s.outage.rescueFailed = true
 	}
@@ -110,7 +110,7 @@ func (d *decider) followOffer() {
 
 	isNewRollout := d.offer.isRunning() && d.offer.id != state.candidate.id
 	// The first matching case wins. So a rejection is dropped for another candidate or a retry, but outlasts the
-	// end of its rollout, and Ready goes on naming the failure.
+	// end of its rollout, and Ready continues to name the failure.
 	switch {
 	case isNewRollout, d.candidateContentChanged():
 		state.forgetCandidate()
@@ -121,7 +121,7 @@ func (d *decider) followOffer() {
 	case !d.offer.isRunning():
 		state.forgetCandidate()
 	case len(d.affected) == 0:
-		// The rollout goes on, but changes no workload now.
+		// The rollout continues, but changes no workload now.
 		if state.phase == phaseTrial && !state.candidate.noTrial {
 			state.candidate.shortages = nil // No trial waits for capacity until the next offer.
 		}

@@ -7,5 +7,5 @@
 // A sync writes only what differs, because an equal write takes a revision. Each write of an access document is
 // conditional, and keeps the parts that the spec can't declare, such as tokens. A sync may end after any write:
 // a permission that both the old and the new spec grant holds throughout, and the next sync finishes the work.
-// The exception is a grant that moves into rules that the store refuses, because a refusal delays no revocation.
+// The exception is a grant that moves into rules that the store refuses, because a rejection delays no revocation.
 package declared

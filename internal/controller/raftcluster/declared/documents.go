@@ -25,7 +25,7 @@ func convertRules(declared []v1.AccessRule) []access.Rule {
 		}
 		rules = append(rules, converted)
 	}
-	// Somebody may have copied the mark into the spec, along with the stored rules.
+	// A user may have copied the mark into the spec, along with the stored rules.
 	return withoutMark(rules)
 }
 
@@ -34,7 +34,7 @@ func withoutMark(rules []access.Rule) []access.Rule {
 }
 
 // withRules returns a document with these rules, and a mark for the declared ones. It omits a mark that would exceed
-// the document's limits, because a refusal would keep the old rules in force.
+// the document's limits, because a rejection would keep the old rules in force.
 func withRules(namespace string, document access.Document, declared, manual []access.Rule) access.Document {
 	document.Rules = slices.Concat(access.MarkDeclared(namespace, declared), manual)
 	if document.Check(namespace) != nil {
@@ -69,7 +69,7 @@ func (r *run) read(ctx context.Context, namespace string) (access.Document, erro
 	return r.documents[namespace].Document, nil
 }
 
-// write replaces a document, unless somebody has changed it since read.
+// write replaces a document, unless another client has changed it since read.
 func (r *run) write(ctx context.Context, namespace string, document access.Document) error {
 	revision, err := r.Store.PutAccess(ctx, namespace, &document, r.documents[namespace].Unchanged())
 	if err == nil {
@@ -145,7 +145,7 @@ func (r *run) logReplaced(field plan.Field, stored []access.Rule) {
 	}
 }
 
-// addSensitive adds an entry's sensitive prefixes. They have a write of their own, so that their refusal can't
+// addSensitive adds an entry's sensitive prefixes. They have a write of their own, so that their rejection can't
 // keep a revoked right in force.
 func (r *run) addSensitive(ctx context.Context, entry v1.StoreNamespace) error {
 	if len(entry.Sensitive) == 0 {

@@ -140,7 +140,7 @@ func (r *run) change(field plan.Field, write func() error) error {
 	return r.recordRefusal(field, err)
 }
 
-// recordRefusal turns the store's refusal of a field into a problem. It returns other errors unchanged.
+// recordRefusal turns the store's rejection of a field into a problem. It returns other errors unchanged.
 func (r *run) recordRefusal(field plan.Field, err error) error {
 	cause := refusalCause(err)
 	if cause == "" {
@@ -151,7 +151,7 @@ func (r *run) recordRefusal(field plan.Field, err error) error {
 }
 
 // refusalCause returns why the store refuses a write's content. It returns "" for nil, and for an error that a
-// retry may cure.
+// retry may fix.
 func refusalCause(err error) string {
 	failure, ok := errors.AsType[*client.Error](err)
 	if !ok || failure.Code == "" {

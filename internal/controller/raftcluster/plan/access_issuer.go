@@ -151,7 +151,7 @@ func KeySetDue(o *Observed, last KeySetRead) bool {
 }
 
 // pendingKeyDropTime returns spec.access.withdrawnKeysDroppedTime, by which an admin ends the grace period of
-// withdrawn keys early. It returns the zero time if the field is unset, lies in the future, or was already
+// withdrawn keys early. It returns the zero time if the field is unset, is in the future, or was already
 // applied (ring.Dropped).
 func pendingKeyDropTime(o *Observed, ring keyring) time.Time {
 	requested := accessSpec(o).WithdrawnKeysDroppedTime
@@ -168,7 +168,7 @@ func tokenLifetimeSeconds(o *Observed) int64 {
 	return ptr.Deref(accessSpec(o).TokenLifetimeMaxSeconds, defaultTokenLifetimeSeconds)
 }
 
-// audience returns the audience that the spec demands of clients' tokens.
+// audience returns the audience that the spec requires of clients' tokens.
 func audience(o *Observed) string {
 	return cmp.Or(accessSpec(o).Audience, defaultAudience(o))
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // This file applies spec.access.mode as the store's minimum access mode. A mode says what happens to a request
-// that no rule allows: open serves it, report also logs it, and enforced refuses it. Namespaces here are the
-// store's, not those of Kubernetes.
+// that no rule allows: open serves it, report also logs it, and enforced refuses it. Namespaces here are store
+// namespaces, not Kubernetes namespaces.
 
 // Access modes as nodes spell them.
 const (
@@ -96,7 +96,7 @@ func planModeChange(o *Observed, plan Plan, mode string) (Step, explanation) {
 	}
 	change := admin.StoreChange{AccessMode: mode}
 	why := explainf(v1.ReasonAccessPending, "setting the minimum access mode to %s", mode)
-	// If this same change has failed before, report its refusal, and delay the retry.
+	// If this same change has failed before, report its rejection, and delay the retry.
 	if failure := o.AccessFailure; failure.Change == change {
 		if failure.Refusal != "" {
 			why = explainf(v1.ReasonAccessRefused, "the leader refuses to set the minimum access mode to %s: %s",

@@ -119,8 +119,8 @@ func explainBackups(o *Observed) explanation {
 	live, _ := o.cronJob()
 	last := backupStatus(o)
 	schedule := o.Cluster.Spec.Backup.Schedule
-	// since is the time of the last good backup or, without one, since which the CronJob has had its destination.
-	// Earlier failures don't count.
+	// since is the time of the last good backup or, if there is no such backup, since which the CronJob has had its
+	// destination. Earlier failures don't count.
 	since := last.Time
 	if since.IsZero() {
 		since = metav1.NewTime(latest(live.CreationTimestamp.Time, destinationSince(o)))

@@ -33,7 +33,7 @@ type Jobs struct {
 }
 
 // JobChange applies or deletes a CronJob or Job. Both are nil if nothing is due. It
-// is not a Step, so that a refusal never blocks work on the members.
+// is not a Step, so that a rejection never blocks work on the members.
 type JobChange struct{ Apply, Delete Object }
 
 // JobSecrets names the token Secrets that the cluster's Jobs may need.
@@ -56,7 +56,7 @@ func jobContainer(pod *corev1.Pod) corev1.ContainerState {
 	return corev1.ContainerState{}
 }
 
-// newestBackup returns the newest backup that a successful pod reports in its termination message, or known if that is
+// newestBackup returns the newest backup that a successful pod reports in its termination message, or known if known is
 // newer. It ignores pods that are older than the RaftCluster. The result is never nil.
 func (j Jobs) newestBackup(o *Observed, known *v1.BackupStatus) *v1.BackupStatus {
 	newest := cmp.Or(known.DeepCopy(), &v1.BackupStatus{})

@@ -15,7 +15,7 @@ import (
 )
 
 // This file decides which Raft cluster the existing objects and PVCs belong to, and whether this RaftCluster may
-// use them. It stops the operator where going on could mix two clusters' data, or form an empty cluster in place
+// use them. It stops the operator where continuing could mix two clusters' data, or form an empty cluster in place
 // of an existing one.
 
 // identity says which Raft cluster a RaftCluster resource manages.
@@ -77,7 +77,7 @@ func identify(o *Observed) (identity, *blocker) {
 	}, nil
 }
 
-// chooseClusterID returns the one ID in idSources or, if that is empty, the ID in the status, or else a new one.
+// chooseClusterID returns the one ID in idSources or, if idSources is empty, the ID in the status, or else a new one.
 func chooseClusterID(o *Observed, idSources map[string][]string) string {
 	if ids := sortedNames(idSources); len(ids) > 0 {
 		return ids[0]
@@ -100,7 +100,7 @@ func currentPodCount(o *Observed) int32 {
 	return impliedPodCount(o)
 }
 
-// conflictAdvice tells a user how to resolve different cluster IDs without losing data.
+// conflictAdvice explains to a user how to resolve different cluster IDs without losing data.
 const conflictAdvice = "Compare the annotation " + v1.AnnotationClusterID +
 	` with the file "identity" on each volume, ` +
 	"and correct it. Retain another cluster's volume before you remove its claim; see docs/operate/volumes.md"
@@ -208,8 +208,8 @@ func impliedPodCount(o *Observed) int32 {
 	return cmp.Or(count, o.Cluster.Spec.Replicas)
 }
 
-// podsOfVoters returns how many pods it takes to run every voter. The voters come from the leader or, without
-// one, from the status.
+// podsOfVoters returns how many pods it takes to run every voter. The voters come from the leader or, without a leader,
+// from the status.
 //
 // The operator removes a member before its pod, so it never records fewer pods than this. A lower members
 // annotation must be an external edit, and Decide overrides it with this result.

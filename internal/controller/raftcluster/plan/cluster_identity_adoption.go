@@ -14,7 +14,8 @@ import (
 )
 
 // Decide first checks who owns the objects with the cluster's names, such as its StatefulSet. The operator stops at
-// another owner's object, waits for one that is being deleted, and adopts one that was restored without an owner.
+// another owner's object, waits for an object that is being deleted, and adopts an object that was restored without an
+// owner.
 
 // checkOwners returns a blocker unless this RaftCluster controls every object in o.Owned, and none
 // is being deleted.
@@ -57,7 +58,7 @@ func checkOwners(o *Observed) *blocker {
 	return nil
 }
 
-// toleratesOtherOwner reports whether the operator can go on even if it doesn't control this object.
+// toleratesOtherOwner reports whether the operator can continue even if it doesn't control this object.
 func toleratesOtherOwner(o *Observed, object Object) bool {
 	switch object.(type) {
 	case *networkingv1.NetworkPolicy:

@@ -47,7 +47,7 @@ func (p Plan) blockCopiedCluster(o *Observed) Plan {
 }
 
 // copiedFrom returns the namespace from which the volumes were copied, or "". They are a copy if some member
-// reports a membership whose addresses are all in one namespace, and that isn't the RaftCluster's.
+// reports a membership whose addresses are all in one namespace, and that isn't the RaftCluster's namespace.
 func copiedFrom(o *Observed, clusterID string) string {
 	for _, name := range sortedNames(o.Reports) {
 		status := o.Reports[name].Status

@@ -33,7 +33,7 @@ type SyncRequest struct {
 	// MarkedDocuments is the leader's count of the access documents with declared rules.
 	MarkedDocuments int
 	SyncVersion
-	// AppliedIndex is the leader's, from before the sync. Every write to the store raises it.
+	// AppliedIndex is the leader's applied index, from before the sync. Every write to the store raises it.
 	AppliedIndex uint64
 	Now          time.Time
 }
@@ -101,7 +101,7 @@ func (r *SyncResult) HasProblem(field Field) bool {
 	return slices.ContainsFunc(r.Problems, func(p SyncProblem) bool { return p.Field == field })
 }
 
-// SyncState is what the operator remembers of a cluster's syncs.
+// SyncState is the operator's record of a cluster's syncs.
 type SyncState struct {
 	// result is from the last sync that tried every entry. The next three fields are from its request.
 	result       *SyncResult
@@ -146,7 +146,7 @@ func storeHasDeclaredRules(o *Observed, plan Plan) bool {
 }
 
 // needsSync reports whether the spec has declarations, or earlier ones may have left something in the store. The
-// status doesn't show those of a restored or retained store, and members of 0.13.0 report no marks.
+// status doesn't show the declarations of a restored or retained store, and members of 0.13.0 report no marks.
 func needsSync(o *Observed, plan Plan) bool {
 	return hasDeclarations(o) || o.Cluster.Status.Access != nil || storeHasDeclaredRules(o, plan)
 }

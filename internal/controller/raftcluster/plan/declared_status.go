@@ -31,7 +31,7 @@ func explainSync(o *Observed, plan Plan) explanation {
 	return explainf(v1.ReasonSettingsPending, "applying the declared rules and namespaces")
 }
 
-// explainProblems describes the first refusal, or else the first problem, and names the other fields.
+// explainProblems describes the first rejection, or else the first problem, and names the other fields.
 func explainProblems(problems []SyncProblem) explanation {
 	if len(problems) == 0 {
 		return explanation{}

@@ -10,7 +10,7 @@ import (
 
 // This file chooses the next step of a scale-out, a scale-in or a member's replacement.
 //
-// A member's name is its pod's, but its ID belongs to its volume. So if pod demo-1 gets an empty volume, its
+// A member's name is its pod's name, but its ID belongs to its volume. So if pod demo-1 gets an empty volume, its
 // Conclave node starts with a new ID. The old member demo-1 is lost: the operator removes it, adds the new ID as
 // a learner, and promotes that to a voter.
 

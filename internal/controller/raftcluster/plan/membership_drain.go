@@ -29,7 +29,7 @@ func skipsDrain(pod *corev1.Pod) bool {
 
 // leaveService takes a member out of the client Service before a scale-in removes it, because a
 // removed member refuses clients. It returns false once the traffic has drained, or if the pod isn't
-// Ready and so gets none.
+// Ready and so gets no traffic.
 func (p membershipPlanner) leaveService(op v1.Operation) (next memberAction, ok bool) {
 	pod := p.o.Pods[op.Target]
 	if op.Type != v1.OperationScaleIn || !PodReady(pod) {

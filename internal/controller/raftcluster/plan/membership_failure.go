@@ -11,14 +11,14 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/raftcluster/resources"
 )
 
-// This file lists the failures that a new volume may cure, and measures how long each has lasted. A replacement
+// This file lists the failures that a new volume may fix, and measures how long each has lasted. A replacement
 // deletes one copy of the data, so a member with any other problem keeps its volume.
 //
 // Each cause has its own clock. For example, a member may wait for hours for a node's maintenance, and then fail
 // its first mount. The leader has missed it for hours, but the mount has failed for only a second.
 // TestReplacementTimelines has a row for each reason why a member may be missing.
 
-// failureCause is a failure that a new volume may cure. The zero value stands for every other state.
+// failureCause is a failure that a new volume may fix. The zero value stands for every other state.
 type failureCause int
 
 const (
@@ -31,7 +31,7 @@ const (
 	causeStranded
 	// causeMountFails means that the pod has a node, but its volume doesn't attach or mount there.
 	causeMountFails
-	// causeCrashLoop means that the node program keeps exiting, although the pod has all that it needs.
+	// causeCrashLoop means that the node program keeps exiting, although the pod has everything that it needs.
 	causeCrashLoop
 	// causeLogIncomplete means that the member has lost entries, and that the leader hasn't repaired its log.
 	causeLogIncomplete
@@ -51,7 +51,7 @@ type failure struct {
 	since  time.Time
 }
 
-// TrackFailures returns the value for o.Failures, given that of the previous observation.
+// TrackFailures returns the value for o.Failures, given the value from the previous observation.
 //
 // Kubernetes has no timestamp for most causes, so the caller keeps the result in memory. A restart of the operator
 // or a failed read can thus delay a replacement, but never hasten it.
@@ -84,7 +84,7 @@ func TrackFailures(o *Observed, previous Failures) Failures {
 	return failures
 }
 
-// hasLastingFailure reports whether a member has a failure that a new volume may cure, and whether that failure has
+// hasLastingFailure reports whether a member has a failure that a new volume may fix, and whether that failure has
 // lasted for replacementTimeout.
 func (p membershipPlanner) hasLastingFailure(name string) bool {
 	cause := p.causeOf(name)
@@ -106,7 +106,7 @@ func (p membershipPlanner) hasLastingFailure(name string) bool {
 	return tracked.cause == cause && p.o.Now.Sub(tracked.since) >= p.replacementTimeout()
 }
 
-// causeOf returns the failure of a member that a new volume may cure.
+// causeOf returns the failure of a member that a new volume may fix.
 func (p membershipPlanner) causeOf(name string) failureCause {
 	pod := p.o.Pods[name]
 	claim := p.o.claimOf(name)

@@ -70,7 +70,7 @@ func (p membershipPlanner) podRunsOtherMember(member admin.Member) bool {
 
 // isSilentTooLong reports whether to replace a member for its silence. All of this must hold: automatic
 // replacement is on, the member doesn't respond to the operator, the leader hasn't heard from it for
-// memberReplacement.afterSeconds, and a failure that a new volume may cure has lasted as long.
+// memberReplacement.afterSeconds, and a failure that a new volume may fix has lasted as long.
 func (p membershipPlanner) isSilentTooLong(member admin.Member) bool {
 	automatic := p.o.Cluster.Spec.Recovery.MemberReplacement.Mode == v1.ReplacementAutomatic
 	status := p.reportOf(member.Name)

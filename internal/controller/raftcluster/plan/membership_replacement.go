@@ -10,7 +10,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/contract/admin"
 )
 
-// This file recognizes the failures of a pod that a new volume wouldn't cure.
+// This file recognizes the failures of a pod that a new volume wouldn't fix.
 
 // hasOtherRemedy reports whether a pod's failure has a likely cause outside its volume, such as a wrong image, a low
 // memory limit or a missing encryption key.

@@ -36,7 +36,7 @@ func AwaitsReplacement(cluster *v1.RaftCluster, pod *corev1.Pod) bool {
 }
 
 // needsRestoration reports whether a lost member's replacement must wait, because the exclusion of its pod may be
-// all that keeps it from the leader.
+// the only thing that keeps it from the leader.
 func (p membershipPlanner) needsRestoration(member admin.Member) bool {
 	pod := p.o.Pods[member.Name]
 	if pod == nil || !IsExcluded(pod) {

@@ -104,7 +104,7 @@ func (p membershipPlanner) joinNewNode(op v1.Operation) memberAction {
 	return p.withAttempts(p.wait(op, "waiting for %s to start with an empty volume", op.Target))
 }
 
-// addLearner adds the node that reported status as a learner, once the cluster has no other.
+// addLearner adds the node that reported status as a learner, once the cluster has no other learner.
 func (p membershipPlanner) addLearner(op v1.Operation, status *admin.Status) memberAction {
 	op = p.withUIDs(op)
 	op.Step = v1.StepAddLearner
@@ -134,10 +134,10 @@ func (p membershipPlanner) promote(op v1.Operation, learner admin.Member) member
 		"promoting %s to voter", op.Target)
 }
 
-// removeMember removes the operation's target from the Raft membership, once that is safe.
+// removeMember removes the operation's target from the Raft membership, once the removal is safe.
 func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) memberAction {
 	leaving := p.memberToRemove(op)
-	// The member is already removed, so go on to the next step.
+	// The member is already removed, so continue with the next step.
 	if leaving.MemberID == "" {
 		if op.Type == v1.OperationScaleIn {
 			return p.removePod(op, ordinal)
@@ -291,7 +291,7 @@ func (p membershipPlanner) deleteClaim(op v1.Operation) memberAction {
 	// A PVC with another UID is a new one, so the PVC to delete is gone.
 	gone := claim == nil || string(claim.UID) != op.PVCUID
 	if op.Type == v1.OperationReplace && (gone || claim.DeletionTimestamp != nil) {
-		// Kubernetes keeps a deleted PVC while a pod uses it, so a replacement goes on to delete the pod.
+		// Kubernetes keeps a deleted PVC while a pod uses it, so a replacement continues by deleting the pod.
 		return p.deletePod(op)
 	}
 	if gone {

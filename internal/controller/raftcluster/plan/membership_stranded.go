@@ -105,8 +105,8 @@ func countRejectedForVolume(pod *corev1.Pod) int {
 }
 
 // IsRejectedOnlyForVolume reports whether the scheduler rejects every node that is up because of the pod's volume.
-// The scheduler doesn't say which node has the volume. So any other reason, such as insufficient memory, may be all
-// that keeps the pod from its data.
+// The scheduler doesn't say which node has the volume. So any other reason, such as insufficient memory, may be the
+// only thing that keeps the pod from its data.
 func IsRejectedOnlyForVolume(pod *corev1.Pod) bool {
 	pinned := false
 	for _, rejection := range schedulerRejections(pod) {

@@ -42,7 +42,7 @@ func staticObjects(in resources.Input) []Object {
 }
 
 // votersToProtect returns the number of voters for which the PodDisruptionBudget is sized. It comes
-// from the leader or, without one, from the status. Before the first leader, every member counts as
+// from the leader or, without a leader, from the status. Before the first leader, every member counts as
 // a voter.
 //
 // The PDB must be safe both before and after the next membership change. So going from three voters to two, it

@@ -71,7 +71,7 @@ func evictionGuard(o *Observed, plan Plan) resources.EvictionGuard {
 		return resources.EvictionGuard{Closed: true}
 	case slices.ContainsFunc(sortedNames(o.Reports), o.isStale):
 		// A stale member can't confirm its state with a leader. So the operator may be on the minority's side of
-		// a partition, and can't tell which pods the quorum needs.
+		// a partition, and can't determine which pods the quorum needs.
 		return resources.EvictionGuard{Closed: true}
 	case o.LeaderSeenLately:
 		// The leader may only be slow, so keep the current guard.

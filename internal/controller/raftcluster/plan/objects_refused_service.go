@@ -26,7 +26,7 @@ func IsClientService(cluster *v1.RaftCluster, object Object) bool {
 }
 
 // skipRefusedService removes the client Service from changed if the same object was refused within
-// RequeueStalled. It records the refusal in the plan.
+// RequeueStalled. It records the rejection in the plan.
 func (p Plan) skipRefusedService(o *Observed, changed []Object) (Plan, []Object) {
 	var rest []Object
 	for _, object := range changed {

@@ -43,12 +43,12 @@ type Observed struct {
 	// Warnings holds the text of the last warning event, by PVC or pod name. It covers PVCs that
 	// are unbound or expanding, and pods that are missing or don't start.
 	Warnings map[string]string
-	// RefusedExpansions holds the API server's last refusal to expand each PVC, by PVC UID.
+	// RefusedExpansions holds the API server's last rejection of a request to expand each PVC, by PVC UID.
 	RefusedExpansions map[types.UID]RefusedExpansion
 	// ApplyResults holds the result of the last apply, by object UID. It covers the objects that the
 	// API server stored differently than requested, such as after a mutating webhook.
 	ApplyResults map[types.UID]ApplyResult
-	// RefusedService is the API server's last refusal of the client Service.
+	// RefusedService is the API server's last rejection of the client Service.
 	RefusedService RefusedService
 	// StoreFailure is the last failed change of the store's settings.
 	StoreFailure StoreFailure

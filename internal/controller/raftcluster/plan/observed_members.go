@@ -82,7 +82,7 @@ func deriveView(o *Observed, clusterID string) raftView {
 // count: the election timeout that the leader runs with.
 //
 // The spec's timeout is only the fallback for a leader that reports none. After an edit of the spec, the members
-// keep their old timing until their pods restart. Judged by a new, shorter timeout, they could look unhealthy,
+// keep their old timing until their pods restart. Measured by a new, shorter timeout, they could look unhealthy,
 // which would block the very rolling update that applies it.
 func contactLimit(o *Observed, leader *admin.Status) int64 {
 	if leader.ElectionTimeoutMaxMillis > 0 {

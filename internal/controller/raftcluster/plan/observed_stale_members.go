@@ -15,13 +15,13 @@ import (
 // This file handles members that run without the cluster's current state. A stale member can't confirm that its
 // state is current. A forked member has a history that differs from the leader's.
 
-// isStale reports whether the named member says that it is stale.
+// isStale reports whether the named member reports that it is stale.
 func (o *Observed) isStale(name string) bool {
 	status := o.Reports[name].Status
 	return status != nil && status.Stale
 }
 
-// isForked reports whether a member says that it is forked or, if it doesn't respond, last said so.
+// isForked reports whether a member reports that it is forked or, if it doesn't respond, last reported that.
 func (o *Observed) isForked(name, memberID string) bool {
 	if status := o.Reports[name].Status; status != nil && status.MemberID == memberID {
 		return status.Forked
@@ -53,7 +53,7 @@ func (v raftView) staleCommittingVoters(o *Observed) []string {
 }
 
 // recordStaleBeforeUpdate sets each member's StaleBeforeUpdate. A rolling update must distinguish a member that
-// was already stale from one that the new pod template made stale. So the field follows the member's staleness,
+// was already stale from a member that the new pod template made stale. So the field follows the member's staleness,
 // but is frozen from the deletion of its pod to the end of the update.
 func recordStaleBeforeUpdate(o *Observed, id identity, members []v1.MemberStatus) {
 	set := o.StatefulSet()

@@ -55,7 +55,7 @@ type Plan struct {
 	membership memberAction
 	update     rollingUpdate
 	image      imagePlan
-	// input is what the owned objects are built from. It is zero if the plan is paused or blocked.
+	// input holds the values from which the owned objects are built. It is zero if the plan is paused or blocked.
 	input resources.Input
 	// serviceError is the API server's reason for refusing the client Service, or empty.
 	serviceError string
@@ -246,7 +246,7 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 			explainf(v1.ReasonWaitingForLeader, "restoring the label of departing pod %s, in case a NetworkPolicy selects it",
 				restore.Name))
 	}
-	// Each call adds its step only if the plan has none yet, so this is the order of priority.
+	// Each call adds its step only if the plan has no step yet, so this is the order of priority.
 	plan = decideOnMembers(o, plan, in)
 	plan = plan.expandNextClaim(o)
 	plan = plan.ownNextClaim(o)
@@ -258,7 +258,7 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 // decideOnMembers chooses between a membership change and a pod restart. The owned objects are up to date at
 // this point.
 //
-// An outdated pod on which neither clients nor the quorum depend, such as one that crash-loops, restarts first.
+// An outdated pod on which neither clients nor the quorum depend, such as a pod that crash-loops, restarts first.
 // Otherwise a membership operation finishes before any pod restarts, unless it needs a person's action or
 // membershipAllowsRestart.
 func decideOnMembers(o *Observed, plan Plan, in resources.Input) Plan {

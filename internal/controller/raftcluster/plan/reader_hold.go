@@ -20,7 +20,7 @@ import (
 // start. The operator first writes the rules, and then the ConfigSets write their values.
 //
 // The hold ends once every ConfigSet has caught up, or once any member reaches its own time limit and serves
-// readers anyway. The operator then tells the other members to serve readers too.
+// readers anyway. The operator then instructs the other members to serve readers too.
 
 const (
 	// maxNamed bounds the names in a message's list.
@@ -132,7 +132,7 @@ func holdingMembers(o *Observed, plan Plan) []*admin.Status {
 }
 
 // ReadersToRelease names the ready members that still refuse readers although the hold has ended. The caller
-// tells them to stop. A member that starts with an outdated ConfigMap begins the hold again, so it may be named
+// instructs them to stop. A member that starts with an outdated ConfigMap begins the hold again, so it may be named
 // again.
 func ReadersToRelease(o *Observed, plan Plan) (members []string) {
 	if !plan.servesReaders() || !plan.HasLeader() {

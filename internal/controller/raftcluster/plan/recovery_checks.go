@@ -64,7 +64,7 @@ func newerLogBlocker(o *Observed, id identity, survivor *admin.Status) string {
 }
 
 // oldVotersBlocker explains why old voters block a recovery, or returns "". They block it if enough may return
-// to form a quorum, or if one that may return hasn't reported its log. It checks the membership in the
+// to form a quorum, or if a voter that may return hasn't reported its log. It checks the membership in the
 // survivor's log and the one in the status, because either may have missed the last change.
 func oldVotersBlocker(o *Observed, id identity, survivor *admin.Status) string {
 	var logVoters, statusVoters []admin.Member

@@ -185,7 +185,7 @@ func restartNext(next *corev1.Pod, outdated []*corev1.Pod) rollingUpdate {
 // isn't running. A running pod must be unready, and also either:
 //
 //   - there is a leader, and it doesn't hear from the pod, or
-//   - there is no leader, and nothing suggests one that the operator can't reach.
+//   - there is no leader, and nothing suggests a leader that the operator can't reach.
 func isUnused(o *Observed, id identity, view raftView, pod *corev1.Pod) bool {
 	switch {
 	case !ContainerRuns(pod):
@@ -314,7 +314,7 @@ func updateBlockers(o *Observed, id identity, view raftView, outdated []*corev1.
 		}
 	}
 	// A voter that is stale but still helps to commit may recover only once the other members are updated too,
-	// so waiting for it might never end. The update goes on if that voter is the only blocker, and was already
+	// so waiting for it might never end. The update continues if that voter is the only blocker, and was already
 	// stale before its own update. Two blockers, or a member that became stale with its update, suggest a bad
 	// template instead.
 	if len(names) == 1 && o.wasStaleBeforeUpdate(names[0]) && slices.Contains(view.staleCommittingVoters(o), names[0]) {

@@ -12,7 +12,7 @@ import (
 
 // This file derives the RaftCluster's conditions, such as Available, and the Ready condition that sums them up.
 
-// messageBytesMax bounds a condition's message. An API server's refusal can quote
+// messageBytesMax bounds a condition's message. An API server's rejection can quote
 // a whole object.
 const messageBytesMax = 1024
 
@@ -173,7 +173,7 @@ func conditionStatus(is bool) metav1.ConditionStatus {
 	return metav1.ConditionFalse
 }
 
-// whilePaused rewrites a False condition to say that its work is pending because of the pause. It
+// whilePaused rewrites a False condition to say that its work is pending because of reconcilePolicy: Paused. It
 // leaves True and Unknown conditions unchanged.
 func whilePaused(c metav1.Condition, reason string) metav1.Condition {
 	if c.Status != metav1.ConditionFalse {

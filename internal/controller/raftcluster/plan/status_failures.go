@@ -33,7 +33,7 @@ func (p Plan) FailingSince(o *Observed, since time.Time, message string) Plan {
 }
 
 // DescribeRefusal returns the message for an object that the API server refused to apply. It names
-// spec.disruptionBudget if that field would get the operator past the refusal. The operator never weakens the budget
+// spec.disruptionBudget if that field would get the operator past the rejection. The operator never weakens the PDB
 // by itself, because a drain could then cost the quorum.
 func DescribeRefusal(o *Observed, object Object, err error) string {
 	message := shorten(err.Error(), errorBytesMax)

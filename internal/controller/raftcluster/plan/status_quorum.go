@@ -83,7 +83,7 @@ func distinctNames(members []admin.Member) []string {
 
 // singlePointOfFailure returns a node or zone whose loss leaves no quorum, even if all other voters are healthy. With
 // fewer than three zones, some zone always holds too many voters. So it checks zones only if there are three, or if the
-// spec demands spreading across them.
+// spec requires spreading across them.
 func singlePointOfFailure(o *Observed, view raftView) (failureDomain, bool) {
 	kinds := []v1.SpreadDomain{v1.SpreadNodes}
 	if o.Zones.Count >= resources.ZonesMin || ptr.Deref(o.Cluster.Spec.Pod.SpreadAcross, "") == v1.SpreadZones {
@@ -198,7 +198,7 @@ func zoneCaveat(o *Observed, view raftView, spare int) string {
 func spreadingRemedy(o *Observed, view raftView, domain failureDomain) string {
 	const pinned = " If a pod then stays Pending because its volume can't move, delete its claim and the pod to replace that member"
 	switch required := ptr.Deref(o.Cluster.Spec.Pod.SpreadAcross, ""); {
-	// The spec already demands enough spreading, but the scheduler applies that only to new pods.
+	// The spec already requires enough spreading, but the scheduler applies that only to new pods.
 	case required == domain.kind || required == v1.SpreadZones:
 		followers := slices.DeleteFunc(slices.Clone(domain.voters), func(name string) bool {
 			return name == view.leader.Name

@@ -75,7 +75,7 @@ type DeleteObjects struct{ Objects []Object }
 
 func (DeleteObjects) info(*Observed) stepInfo { return stepInfo{} }
 
-// AdoptObjects makes the RaftCluster the owner of objects that have none.
+// AdoptObjects makes the RaftCluster the owner of objects that have no owner.
 type AdoptObjects struct{ Objects []Object }
 
 func (AdoptObjects) info(*Observed) stepInfo { return stepInfo{} }

@@ -18,7 +18,7 @@ import (
 // features and never falls. These settings are replicated state, so the operator changes them through the
 // leader.
 //
-// spec.store.featureLevel is a minimum, because a new cluster may start higher. Whatever the spec says, the
+// spec.store.featureLevel is a minimum, because a new cluster may start higher. Regardless of the spec, the
 // operator raises a store to feature.MinLevel, which its ConfigSets, ConfigChannels and ConfigExports need.
 
 // storeRetryAfter is the delay after a failed change of the store's settings.
@@ -67,7 +67,7 @@ func runningMembers(o *Observed, plan Plan) []*admin.Status {
 }
 
 // nextStoreChange returns the next change towards the spec, or the zero value. The feature level goes last and
-// alone, so that its refusal delays no other setting.
+// alone, so that its rejection delays no other setting.
 func nextStoreChange(spec v1.StoreSpec, store *admin.Store) admin.StoreChange {
 	change := admin.StoreChange{
 		QuotaBytes:       unlessEqual(bytesOf(spec.Quota), store.QuotaBytes),
@@ -177,7 +177,7 @@ func planSettings(o *Observed, plan Plan) (Step, explanation) {
 	}
 	if store.FeatureLevel < feature.MinLevel {
 		// This raise doesn't wait for the image, because the cluster may be pinned, or wait for hours for its upgrade.
-		// It also precedes the other settings, so that their refusal can't stop the deliveries.
+		// It also precedes the other settings, so that their rejection can't stop the deliveries.
 		lacking := membersWithoutMinLevel(o, plan)
 		if len(lacking) == 0 {
 			change = admin.StoreChange{FeatureLevel: feature.MinLevel}
@@ -195,7 +195,7 @@ func planSettings(o *Observed, plan Plan) (Step, explanation) {
 			what)
 	}
 	why := explainf(v1.ReasonSettingsPending, "setting %s", what)
-	// If this same change has failed before, report its refusal, and delay the retry.
+	// If this same change has failed before, report its rejection, and delay the retry.
 	if failure := o.StoreFailure; failure.Change == change {
 		if failure.Refusal != "" {
 			why = explainf(v1.ReasonSettingsRefused, "the leader refuses to set %s: %s", what, failure.Refusal)

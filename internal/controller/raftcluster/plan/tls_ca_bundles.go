@@ -13,7 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/trust/pki"
 )
 
-// Bundles is the state of the CA bundle's copies. A namespace that doesn't exist needs none.
+// Bundles is the state of the CA bundle's copies. A namespace that doesn't exist needs no copy.
 type Bundles struct {
 	// Pending lists the namespaces whose copy the operator has yet to check or write.
 	Pending []string

@@ -17,7 +17,7 @@ import (
 // Certificates holds the Secrets with a cluster's CAs and member certificates. Each is nil if it
 // doesn't exist or has another owner.
 type Certificates struct {
-	// Authorities holds the operator's CAs with their keys, and Leaves the members' certificates and the CA
+	// Authorities holds the operator's CAs with their keys. Leaves holds the members' certificates and the CA
 	// bundle.
 	Authorities, Leaves *corev1.Secret
 	// Supplied is the user's Secret of spec.tls.caSecretName, or nil.

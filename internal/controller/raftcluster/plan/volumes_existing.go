@@ -50,11 +50,11 @@ func checkExistingClaims(o *Observed) *blocker {
 	return nil
 }
 
-// adoptionAdvice tells a user how to mark PVCs as one cluster's.
+// adoptionAdvice explains to a user how to mark PVCs as one cluster's.
 const adoptionAdvice = "To use their data, annotate each claim with " + v1.AnnotationClusterID + "=ID. " +
 	`The file "identity" on each volume has the ID; see docs/operate/volumes.md`
 
-// existingClaims holds the names of PVCs, by what is known of their data.
+// existingClaims holds the names of PVCs, grouped by the state of their data.
 type existingClaims struct {
 	// disappearing PVCs are being deleted, or soon will be.
 	disappearing []string

@@ -29,7 +29,7 @@ type expansion struct {
 	// smaller than their request. awaitingKubelet is the part of growing that only waits for the kubelet to
 	// resize the file system.
 	small, growing, awaitingKubelet []string
-	// next is the PVC whose request to set to size now, or nil. It is a small PVC, or one whose
+	// next is the PVC whose request to set to size now, or nil. It is a small PVC, or a PVC whose
 	// larger request the provisioner refused.
 	next *corev1.PersistentVolumeClaim
 }
@@ -72,7 +72,7 @@ func planExpansion(o *Observed, members int32) expansion {
 			}
 		}
 	}
-	// While a volume still grows, start no other. Only lower a request that the provisioner refused.
+	// While a volume still grows, start no other expansion. Only lower a request that the provisioner refused.
 	if len(e.growing) > len(e.awaitingKubelet) {
 		e.next = requestToLower
 	}

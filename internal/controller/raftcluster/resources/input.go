@@ -17,7 +17,7 @@ const (
 	PortClientTLS = 8443
 )
 
-// InitialState tells a node with an empty volume what it may do.
+// InitialState says what a node with an empty volume may do.
 type InitialState string
 
 const (

@@ -107,8 +107,8 @@ func BackupCronJob(in Input) *batchv1.CronJob {
 	}
 }
 
-// BackupDestination identifies the place of a Job's backups, regardless of the credentials for it. It reads the Job's
-// command and volumes, so it also works for a Job that was built from an earlier spec.
+// BackupDestination identifies the location of a Job's backups, regardless of the credentials for it. It reads the
+// Job's command and volumes, so it also works for a Job that was built from an earlier spec.
 func BackupDestination(job *batchv1.JobSpec) string {
 	var parts []string
 	for _, volume := range job.Template.Spec.Volumes {
@@ -161,7 +161,7 @@ func merged(layers ...map[string]string) map[string]string {
 	return all
 }
 
-// jobCommand is a `conclave backup` command with what it needs from its pod.
+// jobCommand is a `conclave backup` command with everything that it needs from its pod.
 type jobCommand struct {
 	kind  JobKind
 	args  []string

@@ -24,7 +24,7 @@ const (
 type PollFunc func(ctx context.Context, member, after string) (admin.Contacts, error)
 
 // Watcher follows the contacts of one cluster's leader. It keeps one long poll open to the leader or,
-// while it knows none, one to each member. It is safe for concurrent use.
+// while it knows no leader, one to each member. It is safe for concurrent use.
 type Watcher struct {
 	poll     PollFunc
 	onChange func()

@@ -12,7 +12,7 @@ import (
 // the acting members and $whom for their peers. [one|many] gives the singular and the plural, to agree with
 // $who. sentence.String fills them in.
 
-// describe returns the template of an event's sentence, or "" if it needs none.
+// describe returns the template of an event's sentence, or "" if it needs no sentence.
 // before is the state at the start of the round.
 func describe(e raftscript.Event, before raftscript.View) string {
 	previous := memberOf(before, e.Node)

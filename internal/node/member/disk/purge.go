@@ -153,7 +153,7 @@ func (p *Purger) Report() (revision uint64, detail string) {
 	case *erased == purge:
 		return erased.Revision, fmt.Sprintf("delete %.300s from its data directory", strings.Join(names, " and "))
 	}
-	// There are leftovers, but a newer purge is still being erased. Until that is done, the survey shows this
+	// There are leftovers, but a newer purge is still being erased. Until the erasure is done, the status poll shows this
 	// member as rewriting, and the text would be mistaken for an error of that rewrite.
 	return 0, ""
 }

@@ -155,7 +155,7 @@ func notifyCollections(ctx context.Context, collected chan<- struct{}) {
 
 func (g *Guard) percentOfLimit(percent int64) int64 { return g.limit.Load() / 100 * percent }
 
-// collect forces a garbage collection, unless the last forced one was too recent. The pause after each is at
+// collect forces a garbage collection, unless the last forced one was too recent. The delay after each is at
 // least three times its duration, so they take at most a quarter of the time.
 func (g *Guard) collect() {
 	g.mu.Lock()

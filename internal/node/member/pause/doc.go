@@ -4,7 +4,7 @@
 //
 // It promises that [MayHaveWaited] is true for a request that began before a pause, or was read soon after it. It
 // can't recognize a request that the network delivers later than that, or a pause that stops all the machine's clocks.
-// And it can't recall a write that the member has already sent to the leader.
+// And it can't cancel a write that the member has already sent to the leader.
 //
 // It never asks whether the client has hung up. A proxy or a partition hides that, and a client that half-closes
 // its connection still waits for the response.

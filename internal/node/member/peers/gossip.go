@@ -37,7 +37,7 @@ type Health struct {
 
 // gossip is the state that a node shares with peers in each handshake.
 type gossip struct {
-	// process is a random ID that distinguishes this process from one that runs on a copy of the data directory.
+	// process is a random ID that distinguishes this process from a process that runs on a copy of the data directory.
 	process   uint64
 	locations *locationTable
 	// hosts is the text of the hosts file.

@@ -6,7 +6,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// What a node says while its data directory is missing.
+// The messages of a node while its data directory is missing.
 const (
 	DataDirDeletedCause  = "its data directory was deleted; take a backup before you restart it"
 	DataDirDeletedRemedy = "This node's memory may hold the last copy of the store. " +

@@ -35,7 +35,7 @@ func ConnContext(ctx context.Context, _ net.Conn) context.Context {
 }
 
 // TakeCloseTurn gives a request's connection a turn to leave, if the member sends its clients away and the
-// connection has none yet. It returns true if the turn has come, so that the response must close the connection.
+// connection has no turn yet. It returns true if the turn has come, so that the response must close the connection.
 func (s *Signal) TakeCloseTurn(ctx context.Context) bool {
 	latest := s.latest.Load()
 	if !latest.phase.MayBeCutOff() {

@@ -6,13 +6,13 @@ import "time"
 // is stale. This file decides from that, and from the peers' states, whether the member keeps its clients and
 // stays in the Kubernetes Service.
 //
-// A member that reaches no peer sends its clients away, even though the other members may all be dead. It can't tell a
-// partition from dead peers, not even by refused connections, which a firewall can produce too. If it kept its clients,
-// they would get no updates during every partition. If the peers are really dead, the clients come back, and the only
-// cost is their new TLS handshakes, whose rate is limited. Without a quorum, the member couldn't have served them a
-// linearizable read anyway.
+// A member that reaches no peer sends its clients away, even though the other members may all be dead. It can't
+// distinguish a partition from dead peers, not even by refused connections, which a firewall can produce too. If it
+// kept its clients, they would get no updates during every partition. If the peers are really dead, the clients come
+// back, and the only cost is their new TLS handshakes, whose rate is limited. Without a quorum, the member couldn't
+// have served them a linearizable read anyway.
 //
-// A member lags while it is stale, and for 5 s afterwards. A peer that replies but isn't current, such as one that
+// A member lags while it is stale, and for 5 s afterwards. A peer that replies but isn't current, such as a peer that
 // is starting, lags too. The only voter of a cluster is a majority, so it always keeps its clients. Learners count
 // towards no majority.
 

@@ -27,7 +27,7 @@ const (
 // Budget applies the node's memory limit. It reserves memory for parsing and rendering documents. Under
 // pressure, when live memory is near the limit, it drops caches and closes client connections.
 type Budget struct {
-	// LimitBytes is the memory limit, or 0 without one.
+	// LimitBytes is the memory limit, or 0 if there is no limit.
 	LimitBytes int64
 	Guard      *memory.Guard
 	// Volume returns the size and the free space of the node's volume.

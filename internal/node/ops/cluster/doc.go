@@ -1,5 +1,5 @@
-// Package cluster is what a node learns from its peers outside the Raft log. It forms a new cluster, polls the
-// members for their reports, and lists the nodes of other clusters that call.
+// Package cluster gathers the facts that a node learns from its peers outside the Raft log. It forms a new cluster,
+// polls the members for their reports, and lists the nodes of other clusters that call.
 //
 // It never proposes a command or changes the membership. Package node runs it, and package settings reads the
 // reports.

@@ -31,7 +31,7 @@ const (
 
 // Poller polls the other members for their reports, and replies to their polls.
 type Poller struct {
-	// MaxLevel is the newest feature level that this node knows, and Version its release.
+	// MaxLevel is the newest feature level that this node knows. Version is the node's release.
 	MaxLevel uint64
 	Version  string
 	// Limits returns this node's memory limit and the size of its volume.

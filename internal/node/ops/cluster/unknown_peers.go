@@ -95,7 +95,7 @@ func (u *UnknownPeers) Collect(ch chan<- prometheus.Metric) {
 }
 
 // SupersededReason returns why a member without a leader must stay unready, if unknown peers have the names of a
-// majority of its voters. Otherwise it returns "". Another cluster has then taken the place of this member's
+// majority of its voters. Otherwise it returns "". Another cluster has then replaced this member's
 // cluster, and a load balancer must not send that cluster's clients here. Fewer unknown peers change nothing, so
 // one forgotten node can't make a member unready.
 func SupersededReason(m *raft.Membership, unknown []admin.UnknownPeer) string {

@@ -83,7 +83,7 @@ func (a *api) remove(ctx context.Context, r *http.Request) (any, error) {
 	})
 }
 
-// changeMembership makes a membership change, conditional on the membership index in If-Match if that is
+// changeMembership makes a membership change, conditional on the membership index in If-Match if the header is
 // present.
 func (a *api) changeMembership(ctx context.Context, r *http.Request, change admin.Change) (any, error) {
 	if header := r.Header.Get("If-Match"); header != "" {

@@ -14,9 +14,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// A new store that other machines can reach starts enforced. The store itself can't tell whether it is new: an existing
-// one may be unused, and its clients lack credentials. So each node that forms the cluster leaves a marker in its data
-// directory until the mode is stored. A variable would lose that duty in a restart, and the store would stay open.
+// A new store that other machines can reach starts enforced. The store itself can't determine whether it is new: an
+// existing one may be unused, and its clients lack credentials. So each node that forms the cluster leaves a marker in
+// its data directory until the mode is stored. A variable would lose that duty in a restart, and the store would stay
+// open.
 
 // enforceMarker is the name of the marker file.
 const enforceMarker = "enforce-new-store"

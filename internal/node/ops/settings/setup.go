@@ -125,7 +125,7 @@ func (s *Manager) AwaitSetup(ctx context.Context) error {
 }
 
 // IsPending reports whether the member should stay unready, because the store has yet to be set up or raised. It is
-// false while a full disk blocks that: only an admin can end such a wait, and reads must go on meanwhile.
+// false while a full disk blocks that: only an admin can end such a wait, and reads must continue meanwhile.
 func (s *Manager) IsPending() bool {
 	return !s.isSetUp() && s.diskFullError() == nil
 }

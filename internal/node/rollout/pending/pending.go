@@ -67,7 +67,7 @@ func newestRelease(channel *config.Channel) string {
 	return channel.Stable.Name
 }
 
-// HasLayers reports whether a channel's layers differ from those of its newest release.
+// HasLayers reports whether a channel's layers differ from the layers of its newest release.
 func HasLayers(view *config.View, namespace string, channel *config.Channel) bool {
 	if len(channel.Policy.Layers) == 0 {
 		return false

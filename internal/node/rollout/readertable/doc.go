@@ -4,7 +4,7 @@
 // A reader says on each render whether it accepted its document. The member that serves it
 // makes a [Report] of that, and queues it in its [Outbox]. The leader adds each [Batch] of
 // reports to its [Table], which has one [Row] for each reader and request. A row keeps the
-// newest verdict, and a [History] of what earlier reports showed, such as restarts.
+// newest verdict, and a [History] of the events in earlier reports, such as restarts.
 //
 // [Table.List] shows the readers to people. [Table.Channel] gives them to package rollout,
 // which decides what they mean for a rollout.

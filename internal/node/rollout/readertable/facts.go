@@ -238,7 +238,7 @@ type PackedFacts struct {
 	Exited bool
 	// ExitStatus is the exit status of a program that crashed, or 0.
 	ExitStatus uint8
-	// Unverified is set if the reader can't tell whether its program read the document.
+	// Unverified is set if the reader doesn't know whether its program read the document.
 	Unverified bool
 	// NoTrial is set if an export's workloads allow no trial pod.
 	NoTrial bool

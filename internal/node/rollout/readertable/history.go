@@ -202,8 +202,8 @@ func (r *row) recordDocument(report *Report, facts PackedFacts, seen time.Durati
 		}
 		return
 	}
-	// The reader has yet to get its document. If that is the candidate, the reader may die before it reports on it.
-	// switching lets showsDeath notice that.
+	// The reader has yet to get its document. If the document is the candidate, the reader may die before it reports on
+	// it. switching lets showsDeath notice that.
 	getsCandidate := report.Rollout != 0
 	r.switching = hadDocument && getsCandidate
 	r.hasDocument = false

@@ -100,7 +100,7 @@ func (l *Listed) ImportState() string {
 // DocumentReaders counts the readers of a document that report, or are in a crash back-off.
 type DocumentReaders struct {
 	Request *Request
-	// Working counts the readers that accept their document, and Failing those that fail on the stable release.
+	// Working counts the readers that accept their document. Failing counts the readers that fail on the stable release.
 	Readers, Working, Failing int
 	// FailingExports counts the failing readers that are exports.
 	// Rescued counts the failing readers that work on a candidate, or are updating to it.

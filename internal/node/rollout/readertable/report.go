@@ -36,7 +36,7 @@ type Report struct {
 	Request  Request
 	State    State
 	Reason   string `json:",omitempty"`
-	// Revision is that of the document that the verdict is about, or 0 if the reader's document is outdated.
+	// Revision is the revision of the document that the verdict is about, or 0 if the reader's document is outdated.
 	Revision uint64 `json:",omitempty"`
 	// Rollout is the ID of the rollout whose candidate (new release) the reader is given, or 0.
 	Rollout uint64 `json:",omitempty"`

@@ -10,7 +10,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// MaxDocuments limits Readers.Requests and Page.Documents. A rollout's record has room for
+// MaxDocuments limits Readers.Requests and Page.Documents. A rollout's record has space for
 // as many, and for one entry that stands for all others.
 const MaxDocuments = config.MaxRolloutDocuments - 1
 
@@ -41,7 +41,7 @@ type Request struct {
 	// ShortForm is set if the reader names only its channel, and so gets the layers that each release records. A
 	// request in the long form names its layers itself.
 	//
-	// A rollout judges readers with equal requests together, so one reader's verdict is evidence for the others.
+	// A rollout evaluates readers with equal requests together, so one reader's verdict is evidence for the others.
 	// ShortForm is therefore set only during a rollout that changes the layers. If the two forms counted as equal then,
 	// a reader of the long form could accept the candidate for all, without ever getting the new layers.
 	ShortForm bool `json:"-"`

@@ -22,7 +22,7 @@ const (
 //
 // The node starts even if this certificate is unusable, because one missing Secret would otherwise stop every member.
 // The certificate is offered in addition to the cluster's own, not in its place. Otherwise the operator would have to
-// trust its issuer, and could send its token to anybody who has a certificate from that issuer.
+// trust its issuer, and could send its token to any server that has a certificate from that issuer.
 type serverCertificate struct {
 	nodeName string
 	options  pki.Options

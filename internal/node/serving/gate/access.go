@@ -75,7 +75,7 @@ func (c *Call) setAccessOnce(ctx context.Context, set config.SetAccess, dryRun b
 
 // completeAccess returns the checked document that replaces current, which may be nil. It fills in the omitted
 // fields. If the result is too large, it drops the dead tokens and revocations, and returns a warning of that. They
-// stay as long as there is room, so that a token's holder is told "expired" instead of "unknown".
+// stay as long as there is space, so that a token's holder gets "expired" instead of "unknown".
 func (c *Call) completeAccess(
 	namespace string, requested, current *access.Document,
 ) (_ *access.Document, warning string, _ error) {

@@ -36,7 +36,7 @@ func (c *Call) viewIfAnyReadable(
 		return view, meta, err
 	}
 
-	// A caller that may read everything is admitted for the whole namespace, and one that may read nothing gets
+	// A caller that may read everything is admitted for the whole namespace, and a caller that may read nothing gets
 	// the denial. For any other caller, the keys are checked later.
 	readAll := access.Need{Right: access.Read, Namespace: namespace, Prefix: true}
 	if c.May(readAll) || !c.mayReadPart(namespace) {

@@ -29,7 +29,7 @@ type Request struct {
 	OnlyReads bool
 	// Lint has the options of the checks of a change.
 	Lint lint.Options
-	// Force overrides the refusal of a harmful change. It is "true" for any refusal, or the digest of one.
+	// Force overrides the rejection of a harmful change. It is "true" for any rejection, or one rejection's digest.
 	Force string
 	// Reason goes into the history of a write.
 	Reason string
@@ -117,7 +117,7 @@ func (c *Call) promptRenewal() {
 	}
 	if c.authFailureCause() == identity.Expired && !c.request.Credentials.HasToken() {
 		// The client certificate has expired, and only a new connection can present a renewed one. A 401 would
-		// close the connection, but a namespace that doesn't enforce its rules sends none.
+		// close the connection, but a namespace that doesn't enforce its rules sends no 401.
 		header.Set("Connection", "close")
 	}
 }

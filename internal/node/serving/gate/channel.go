@@ -32,7 +32,7 @@ func (c *Call) SetChannel(ctx context.Context, old *config.Channel, change confi
 	return result, problem.WithResult(result, c.explainQuota(result, err))
 }
 
-// SetAction tells the audit log which rollout action, such as "promote", the request asks for. changesStore is
+// SetAction records for the audit log which rollout action, such as "promote", the request asks for. changesStore is
 // false if the action writes nothing.
 func (c *Call) SetAction(action string, changesStore bool) {
 	c.request.Method = action

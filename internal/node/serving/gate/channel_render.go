@@ -147,7 +147,7 @@ func (c *Call) MatchesReporters(channel *config.Channel) bool {
 
 // MaxReaderWait returns how long a long poll may last for a channel's named readers (those that send
 // Conclave-Reader). A reader reports to the leader only when it starts a poll, so after a longer wait the leader
-// might take it for dead.
+// might consider it dead.
 func (c *Call) MaxReaderWait(namespace, name string) time.Duration {
 	if channel := c.gate.store.Current().Channel(namespace, name); channel != nil {
 		// MaxWait is the same for all readers, so none is passed.

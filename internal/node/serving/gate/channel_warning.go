@@ -15,7 +15,7 @@ import (
 // The long form of a render names a channel, and also its own layers. If it forgets prod/, it gets the values of
 // base/. This file warns of that.
 
-// maxNamedLayersBytes limits the layers' names in a warning, so that it fits into the room that rendercache
+// maxNamedLayersBytes limits the layers' names in a warning, so that it fits into the space that rendercache
 // leaves for it in the headers.
 const maxNamedLayersBytes = 100
 
@@ -63,7 +63,7 @@ func (c *Call) layerWarning(
 		return "" // The channel's layers have changed, but this release predates the change.
 	}
 	if !c.mayRender(complete) {
-		// A comparison would tell the caller what the other layers override.
+		// A comparison would reveal to the caller what the other layers override.
 		return fmt.Sprintf("this render omits layers of channel %s that the caller may not read, so it may lack their values; "+
 			"get read on all layers, and name only the channel", channel.Name)
 	}

@@ -107,7 +107,7 @@ func (c *Call) redact(err error) error {
 	return err
 }
 
-// revealsStoredData reports whether an error of a write or rollback may tell something about the stored keys.
+// revealsStoredData reports whether an error of a write or rollback may reveal something about the stored keys.
 func revealsStoredData(kind *problem.Kind, right access.Right) bool {
 	switch right {
 	case access.Write:

@@ -9,8 +9,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 
-// adviseRule returns the text that tells a caller without credentials which rule would allow its read. It returns ""
-// unless one rule can allow all of unmet, and opens neither a sensitive key nor more than the request asks for.
+// adviseRule returns the text that explains to a caller without credentials which rule would allow its read. It returns
+// "" unless one rule can allow all of unmet, and opens neither a sensitive key nor more than the request asks for.
 func adviseRule(policy *access.Policy, unmet []access.Need) string {
 	if len(unmet) == 0 || len(unmet) > access.MaxNames {
 		return ""

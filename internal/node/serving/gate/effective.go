@@ -19,7 +19,7 @@ import (
 // and share the parser slots with renders.
 
 const (
-	// maxAskedBytes limits the sources that one call merges, and maxAnswerBytes the values that it returns. A call
+	// maxAskedBytes limits the sources that one call merges. maxAnswerBytes limits the values that it returns. A call
 	// answers its first question in any case, and leaves the rest to the next call.
 	maxAskedBytes  = 1 << 20
 	maxAnswerBytes = 1 << 20
@@ -78,7 +78,7 @@ func (c *Call) environmentOf(view *config.View, revision uint64, layers []string
 	return &effective.Environment{Layers: layers, Keys: keys, Workspace: c.gate.store.Workspace()}, nil
 }
 
-// EffectiveValue is what the readers of some layers get for one name.
+// EffectiveValue is the value that the readers of some layers get for one name.
 type EffectiveValue struct {
 	effective.Value
 	// Description is set if the query asks for it.
@@ -197,7 +197,7 @@ func (c *Call) UndoChange(
 	})
 }
 
-// edit runs an edit of a text in a parser slot. It reports a refusal of the edit as a conflict.
+// edit runs an edit of a text in a parser slot. It reports a rejection of the edit as a conflict.
 func (c *Call) edit(
 	ctx context.Context, needs []access.Need, readOpts config.ReadOptions, apply func(*config.View) ([]byte, error),
 ) (value []byte, meta config.Standing, err error) {

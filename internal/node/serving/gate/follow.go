@@ -16,7 +16,7 @@ type FollowOptions struct {
 	ReadOptions       config.ReadOptions
 	// Resumes starts the watch after the revision From instead of the current one. FromTime is that revision's
 	// time, or 0 if the client doesn't know it. A store that was deleted and recreated reuses revision numbers,
-	// and the time tells the two apart.
+	// and the time distinguishes the two.
 	Resumes        bool
 	From, FromTime uint64
 }
@@ -57,7 +57,7 @@ func (c *Call) Follow(ctx context.Context, o FollowOptions) (*Follower, *config.
 	view, meta, err := c.View(ctx, o.ReadOptions)
 	if err == nil && o.Resumes && o.From > view.Revision {
 		// Either this member lags, or the client's revision comes from another store. A linearizable read, which
-		// the zero ReadOptions ask for, tells which. A stale member can't keep up with the cluster, so it
+		// the zero ReadOptions ask for, shows which. A stale member can't keep up with the cluster, so it
 		// doesn't try.
 		if c.gate.options.Staleness.Phase().PrefersPeer() {
 			return nil, nil, meta, problem.TooStale.Because("this member is stale, and lacks revision %d", o.From)

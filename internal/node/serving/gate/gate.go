@@ -125,7 +125,8 @@ func (g *Gate) Standing() config.Standing { return g.store.Standing() }
 // FeatureLevel returns the store's feature level at this member.
 func (g *Gate) FeatureLevel() uint64 { return g.store.Current().Settings.FeatureLevel }
 
-// Comparer returns what compares a channel's releases for a reader. It reveals no value, so it needs no Call.
+// Comparer returns the function that compares a channel's releases for a reader. It reveals no value, so it needs no
+// Call.
 func (g *Gate) Comparer() readerdoc.Comparer { return g.releases }
 
 // Ready returns why the member can't serve local reads, or nil.

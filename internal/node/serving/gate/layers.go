@@ -87,7 +87,7 @@ func (c *Call) CanSee(queryPrefix string, e Extent) bool {
 // returns.
 //
 // Passing it proves little about a particular channel or release, because one extent suffices, and this member's
-// state may be old. So the handler must check each one that it uses, with CanSee or AuthorizeChannel.
+// state may be old. So the handler must check each channel or release that it uses, with CanSee or AuthorizeChannel.
 func (c *Call) AdmitByLayers(
 	ctx context.Context, queryPrefix string, right access.Right, findExtents func(*config.View) []Extent,
 ) error {
@@ -179,7 +179,7 @@ func (c *Call) MayReport(channel *config.Channel, renderedPrefixes string) bool 
 }
 
 // noChannelError returns the error for a render whose channel is missing (nil) or doesn't serve the requested
-// prefixes. Only a caller that may read the channel's layers can tell the two cases apart.
+// prefixes. Only a caller that may read the channel's layers can distinguish the two cases.
 func (c *Call) noChannelError(namespace, name string, channel *config.Channel) error {
 	if channel != nil && len(channel.Policy.Layers) > 0 && c.mayReadAll(namespace, channel.Policy.Layers...) {
 		return fmt.Errorf("%w: channel %s of namespace %s serves only the layers %q; "+

@@ -244,7 +244,7 @@ func (c *Call) CheckStart(
 	}
 	check := c.lintIn(view, namespace)
 	report := check.Start(ctx, channel, a)
-	// Readers rely on a schema, so only those who may change it can exceed it.
+	// Readers rely on a schema, so only callers who may change it can exceed it.
 	if violations := report.Violations(); len(violations) > 0 {
 		return false, problem.NotApplied(problem.SchemaViolation.Because(
 			"%v. Force overrides no schema, so to roll out these values as they are, first change or delete the schema",
@@ -270,7 +270,7 @@ func (c *Call) ResolveMediaType(ctx context.Context, put config.Put, prefersKeep
 }
 
 // WarnOfEarlierType warns if a put is stored as text, because its key has lost its media type in an earlier write.
-// revision is the put's.
+// revision is the put's revision.
 func (c *Call) WarnOfEarlierType(ctx context.Context, put config.Put, prefersKeep bool, revision uint64) {
 	c.warn(c.lint(put.Namespace).EarlierType(ctx, put, prefersKeep, revision)...)
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // A channel's readers get a release, an immutable copy of the keys, instead of the live keys. So a write reaches
-// them only after a rollout of a new release. The header Conclave-Pending tells the writer so. To find that out by
+// them only after a rollout of a new release. The header Conclave-Pending warns the writer of that. To find that out by
 // itself, a client would need more requests, and a permission to list channels that many writers lack.
 
 // maxPendingBytes keeps the headers within the buffers of proxies.

@@ -38,7 +38,7 @@ type PreviewRequest struct {
 
 // Preview is one page of the merged files that change.
 type Preview struct {
-	// Revision is the revision of the compared keys, unless those are a release.
+	// Revision is the revision of the compared keys, unless the keys are a release.
 	Revision     uint64   `json:"revision,omitempty"`
 	LayersBefore []string `json:"layersBefore"`
 	LayersAfter  []string `json:"layersAfter"`
@@ -308,7 +308,7 @@ func (p *previewer) addMarks(ctx context.Context, own *config.Channel) {
 	others := slices.DeleteFunc(slices.Clone(p.view.Channels(p.call.request.Namespace)), func(c *config.Channel) bool {
 		shared := p.SharedLayers(c.Policy.Layers)
 		changesShared := func(change PreviewChange) bool { return p.ChangesIn(shared, change.Key) }
-		// Somebody may have copied a withdrawn value from the other channel's own layer.
+		// A user may have copied a withdrawn value from the other channel's own layer.
 		matters := len(shared) > 0 && (isReversed(c) || slices.ContainsFunc(p.result.Changes, changesShared))
 		return c.Name == own.Name || len(p.result.Changes) == 0 || !matters || !p.call.CanSee("", ChannelExtent(c))
 	})

@@ -15,7 +15,7 @@ import (
 // Report sends a reader's report to the leader under the caller's identity. It drops the report unless the
 // newest rules allow the call.
 //
-// r.Revision tells the leader how recent the reader's values are. It arrives as the store's revision at the
+// r.Revision shows the leader how recent the reader's values are. It arrives as the store's revision at the
 // render, or 0 if the reader's document is outdated. That is too high for a reader of a release (a named copy of
 // the keys), so Report corrects it. For example, if the store is at 90 and the release copied revision 40, the
 // reader is at 40. If the keys are known to have had the same values at revision 70, stableThrough is 70, and so

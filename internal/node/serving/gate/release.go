@@ -66,7 +66,7 @@ func (c *Call) generateRelease(
 // releaseUser is an author of releases, with the folder of the environment that they hold.
 type releaseUser struct{ author, folder string }
 
-// describeLargestUser returns a clause that says who has the most releases of a namespace, or "" if it has none.
+// describeLargestUser returns a clause that says who has the most releases of a namespace, or "" if it has no releases.
 // It names their folder only if the caller may read it.
 func (c *Call) describeLargestUser(namespace string) string {
 	counts := map[releaseUser]int{}

@@ -15,7 +15,7 @@ import (
 // The prefix "app" may name the folder app/, or the key app. Any other key that it matches, such as app-prod/pool, is
 // a neighbour. A prefix that names neither a folder nor a key, such as "APP_", is meant to match parts of names.
 
-// checkRollback refuses a rollback that would change a neighbour. It returns an error if it can't tell.
+// checkRollback refuses a rollback that would change a neighbour. It returns an error if it can't check that.
 func (c *Call) checkRollback(ctx context.Context, rollback config.Rollback) (verdict, error) {
 	if rollback.Prefix == "" || strings.HasSuffix(rollback.Prefix, "/") {
 		return verdict{}, nil

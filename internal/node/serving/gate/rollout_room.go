@@ -129,7 +129,7 @@ func (c *Call) unusedByOperator(view *config.View) []*config.Release {
 	})
 }
 
-// ShortfallError is a quota's refusal of a rollout's release, where deleting unused releases would free some bytes.
+// ShortfallError is a quota's rejection of a rollout's release, where deleting unused releases would free some bytes.
 type ShortfallError struct {
 	client.Shortfall
 	refusal error

@@ -134,7 +134,7 @@ func (c *Call) releaseFor(
 // new rollout would only erase the last one's author, reason, approval and steps.
 //
 // Any other start of the stable release has an effect. It ends a hold, a running rollout or the retries of a withdrawn
-// one, or it tells a ConfigChannel that a person prefers the release to the live keys.
+// one, or it signals to a ConfigChannel that a person prefers the release to the live keys.
 func (c *Call) hasNothingToRollOut(view *config.View, channel *config.Channel, release config.ReleaseRef) bool {
 	isSettled := channel.Rollout.State == config.RolloutCompleted && channel.Held == ""
 	toLiveKeys := config.DiffOptions{FromRelease: release.Name, To: view.Revision}

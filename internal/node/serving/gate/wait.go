@@ -162,12 +162,12 @@ func (w *Wait) needsFreshness() bool {
 	return level != config.Local && level != config.Session
 }
 
-// untilMinimum returns the time left until the wait has lasted MinWait, or its timeout if that is less.
+// untilMinimum returns the time left until the wait has lasted MinWait, or its timeout if the timeout is less.
 func (w *Wait) untilMinimum() time.Duration {
 	return max(min(MinWait, w.options.Timeout)-time.Since(w.startedAt), 0)
 }
 
-// SleepMinimum returns when the wait has lasted MinWait, or its timeout if that is less. A peer responds to a
+// SleepMinimum returns when the wait has lasted MinWait, or its timeout if the timeout is less. A peer responds to a
 // forwarded read at once. So call SleepMinimum before relaying its "unchanged", or the client would poll in a
 // tight loop.
 func (w *Wait) SleepMinimum(ctx context.Context) {

@@ -41,7 +41,7 @@ func (c *Call) authority(extraCheck func(*config.View) error) config.Authority {
 				return err
 			}
 			if currentAuthor := c.author(); currentAuthor != "" && currentAuthor != author {
-				// checkAccess has identified the caller anew, for example by a token that this member lacked
+				// checkAccess has identified the caller again, for example by a token that this member lacked
 				// before. The write would still be recorded under the old author. ErrOverloaded makes the client
 				// retry.
 				return fmt.Errorf("%w: this member learned of the credential during the write", config.ErrOverloaded)
@@ -64,7 +64,7 @@ func (c *Call) author() string {
 }
 
 // write passes a change to a method of the store, with the call's access check and timeout. If keys have
-// changed, it adds response headers that tell the writer if the operator will revert them, or if readers get them only
+// changed, it adds response headers that warn the writer if the operator will revert them, or if readers get them only
 // after a rollout. writeValues also warns of the values.
 func write[T any](
 	ctx context.Context, c *Call, change T, method func(context.Context, T) (config.Result, error),

@@ -155,7 +155,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serve responds to a request. If it returns an error, it has written nothing. errDetached is no failure: it
+// serve responds to a request. If it returns an error, it has written nothing. errDetached is not a failure: it
 // means that another goroutine will respond.
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if !h.hosts.allow(r.Host) {

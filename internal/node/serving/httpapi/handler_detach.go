@@ -9,7 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/system/httpserver"
 )
 
-// errDetached tells a handler's callers that another goroutine now owns the call and the reply.
+// errDetached signals to a handler's callers that another goroutine now owns the call and the reply.
 var errDetached = errors.New("the request is detached")
 
 // detachedConn is the connection of a long poll or watch that has been hijacked from net/http, so that waiting
@@ -22,7 +22,7 @@ type detachedConn struct {
 }
 
 // detach takes over a request's connection from net/http. The caller must call release when the request is done.
-// detach returns nil if it can't take the connection, as in tests that have none.
+// detach returns nil if it can't take the connection, as in tests that have no connection.
 func (h *Handler) detach(w http.ResponseWriter, r *http.Request) *detachedConn {
 	h.detached.Add(1) // Count it while net/http still tracks the request, so that End can't miss it.
 	conn := httpserver.Detach(w, r)

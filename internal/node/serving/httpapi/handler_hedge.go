@@ -14,7 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/system/bounded"
 )
 
-// A linearizable read waits for a read barrier, which needs the leader and a quorum. If that is slow, the read
+// A linearizable read waits for a read barrier, which needs the leader and a quorum. If the barrier is slow, the read
 // is hedged: it also goes to a peer. With the header Cache-Control: stale-if-error=SECONDS, the client accepts
 // this member's local value too, if the member was up to date within that time.
 //
@@ -84,7 +84,7 @@ func (h *Handler) serveHedged(row *route, w http.ResponseWriter, r *http.Request
 	if errors.Is(err, gate.ErrForwarded) {
 		return to.hedge.relay(w)
 	}
-	// Tell the client why stale-if-error didn't help. errDetached is no failure: a long poll's goroutine has
+	// Tell the client why stale-if-error didn't help. errDetached is not a failure: a long poll's goroutine has
 	// taken over, and now owns the hedge, so its fields must not be read here.
 	failed := err != nil && !errors.Is(err, errDetached)
 	if failed && to.hedge.fallbackErr != nil && isMemberFailure(err) {

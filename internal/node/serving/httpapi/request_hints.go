@@ -50,7 +50,7 @@ func withHint(r *http.Request, err error) error {
 	return fmt.Errorf("%w; %s", err, fillHint(hint, namespace, key))
 }
 
-// shapeHint returns the hint for a path with too few or too many segments. A name that is merely invalid gets none.
+// shapeHint returns the hint for a path with too few or too many segments. A name that is merely invalid gets no hint.
 func shapeHint(method, endpoint, key string, err error) string {
 	invalid, _ := errors.AsType[*config.InvalidError](err)
 	isNamespace := invalid != nil && invalid.What == "namespace"
@@ -87,7 +87,7 @@ func similarRoutes(endpoint string) string {
 	return "try " + strings.Join(paths, " or ")
 }
 
-// fillHint replaces the placeholders of a hint with the parts of the request's path, if those are valid.
+// fillHint replaces the placeholders of a hint with the parts of the request's path, if the parts are valid.
 func fillHint(hint, namespace, key string) string {
 	if config.CheckNamespace(namespace) != nil {
 		return hint

@@ -51,7 +51,7 @@ const (
 	// parameter key, it is only the named keys under each of them. A render that names only a channel merges the
 	// channel's layers.
 	queryLayers
-	// wholeNamespace is the path's namespace, or the store if the path has none.
+	// wholeNamespace is the path's namespace, or the store if the path names no namespace.
 	wholeNamespace
 	// inBody routes name their keys in the body. The handler must pass the required permissions to Call.Admit.
 	// Until then, the call refuses every read and write.
@@ -64,7 +64,7 @@ func permissionsOn(s scope, rights ...access.Right) routePermissions {
 }
 
 // isDeclared reports whether a route's permissions are filled in consistently. The scopes from pathKey on name
-// keys, and need at least one right. The earlier scopes must have none.
+// keys, and need at least one right. The earlier scopes must have no rights.
 func (p routePermissions) isDeclared() bool {
 	namesKeys := p.scope >= pathKey
 	hasRights := len(p.rights) > 0

@@ -62,7 +62,7 @@ func readFlag(query url.Values, name string) (bool, error) {
 	return true, nil
 }
 
-// readRevision parses the parameter revision. It returns 0, meaning the newest, if that is absent.
+// readRevision parses the parameter revision. It returns 0, meaning the newest, if the parameter is absent.
 func readRevision(query url.Values) (uint64, error) {
 	if !query.Has("revision") {
 		return 0, nil

@@ -103,7 +103,7 @@ func (h *Handler) serveLocalValue(row *route, w http.ResponseWriter, r *http.Req
 }
 
 // isNotNewerThan reports whether a response with this ETag can't take a client that has the list's ETags back in
-// time. Only the ETags of a key's values have an order. Those of a render or an absent key don't.
+// time. Only the ETags of a key's values have an order. The ETags of a render or an absent key don't.
 func (l *tagList) isNotNewerThan(tag string) bool {
 	if l.includes(tag, true) {
 		return true

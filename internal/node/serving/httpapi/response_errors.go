@@ -157,7 +157,7 @@ func (p *problemBody) addHarms(refusal *gate.HarmError) {
 	}
 }
 
-// setRetryHeaders tells the client how to try again: with which method, when, and whether on a new connection.
+// setRetryHeaders shows the client how to try again: with which method, when, and whether on a new connection.
 func (h *Handler) setRetryHeaders(header http.Header, kind *problem.Kind, err error) {
 	if problemErr, ok := errors.AsType[*problem.Error](err); ok && problemErr.Allow != "" {
 		header.Set("Allow", problemErr.Allow)

@@ -14,7 +14,7 @@ const jsonMediaType = "application/json"
 // jsonChunkBytes is how much a jsonWriter buffers before it sends.
 const jsonChunkBytes = 32 << 10
 
-// jsonBuffers holds the buffers of ended responses. A new buffer would be half of what a listing allocates.
+// jsonBuffers holds the buffers of ended responses. A new buffer would be half of a listing's allocations.
 var jsonBuffers = sync.Pool{New: func() any { return new([jsonChunkBytes]byte) }}
 
 // jsonWriter sends a JSON response in chunks, so that a slow client keeps only one chunk in memory, however

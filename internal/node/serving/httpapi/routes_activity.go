@@ -97,7 +97,7 @@ func (a *activityRead) readOnce(
 		a.bodies[i] = describeActivity(&page.Revisions[i], summaries[i])
 	}
 	hasMorePages := a.next != 0
-	// A client that wants events must hear of pruned history now, even in an empty page. The next read would
+	// A client that wants events must learn of pruned history now, even in an empty page. The next read would
 	// start after that gap.
 	mustReportGap := a.events && a.floor != 0
 	return len(a.bodies) > 0 || hasMorePages || mustReportGap, nil

@@ -30,7 +30,7 @@ const (
 	channelAttempts = 5
 )
 
-// findChannel returns the path's channel, if its whole prefix lies within the query's.
+// findChannel returns the path's channel, if its whole prefix is within the query's.
 func findChannel(view *config.View, to target) (*config.Channel, error) {
 	prefixInQuery := to.query.Get("prefix")
 	if c := view.Channel(to.namespace, to.name); c != nil && strings.HasPrefix(c.Policy.Prefix, prefixInQuery) {
@@ -193,7 +193,7 @@ func (h *Handler) putChannel(w http.ResponseWriter, r *http.Request, to target) 
 	// replace sets removesLayers, which selects the error message below.
 	removesLayers := false
 	replace := func(_ context.Context, view *config.View, old *config.Channel) (*config.Channel, error) {
-		// findChannel hides a channel outside the query's prefix, but its name is taken all the same.
+		// findChannel hides a channel outside the query's prefix, but its name is taken anyway.
 		if old == nil && view.Channel(to.namespace, to.name) != nil {
 			return nil, problem.ChannelState.Because("channel %s exists outside the prefix %q; choose another name, or delete that channel first",
 				to.name, prefixInQuery)
@@ -216,8 +216,8 @@ func (h *Handler) putChannel(w http.ResponseWriter, r *http.Request, to target) 
 	return replyChannel(w, r, to, result)
 }
 
-// explainPolicyError rewrites the error of a refused policy for the user. prefix is the policy's, and
-// removesLayers says that the channel has layers, but the policy has none.
+// explainPolicyError rewrites the error of a refused policy for the user. prefix is the policy's prefix, and
+// removesLayers says that the channel has layers, but the policy has no layers.
 func explainPolicyError(err error, channel, prefix string, removesLayers bool) error {
 	switch {
 	case errors.Is(err, rollout.ErrState):

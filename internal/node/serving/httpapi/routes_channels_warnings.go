@@ -9,7 +9,7 @@ import (
 )
 
 // layerWarnings describes the layers that would give a channel's readers the values of the base: a layer without
-// live keys, such as prod/ beside the folder production/, and a base that overrides an environment. The store accepts
+// live keys, such as prod/ next to the folder production/, and a base that overrides an environment. The store accepts
 // both, because a script may create a channel before its keys. The caller must be allowed to read the layers.
 func layerWarnings(view *config.View, namespace string, channel *config.Channel) (warnings []string) {
 	layers := channel.Policy.Layers

@@ -16,7 +16,7 @@ type ClusterStatus struct {
 	client.Cluster
 	// Limits is filled in by this package, and only on request, because released OpenAPI schemas forbid new fields.
 	Limits []limits.Use `json:"limits,omitempty"`
-	// Warning names a risk in this member's settings, or is empty. A survey sends it as a Conclave-Warning.
+	// Warning names a risk in this member's settings, or is empty. A status poll sends it as a Conclave-Warning.
 	Warning string `json:"-"`
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/serving/identity"
 )
 
-// getLogin serves /v1/login, which tells a client at which OpenID Connect provider people sign in.
+// getLogin serves /v1/login, which names the OpenID Connect provider at which people sign in.
 func (h *Handler) getLogin(w http.ResponseWriter, _ *http.Request, _ target) error {
 	var login identity.Login
 	if h.Identity != nil {

@@ -100,7 +100,7 @@ func (h *Handler) putRelease(w http.ResponseWriter, r *http.Request, to target) 
 	return nil
 }
 
-// deleteRelease removes a release, if it lies within the query's prefix.
+// deleteRelease removes a release, if it is within the query's prefix.
 func (h *Handler) deleteRelease(w http.ResponseWriter, r *http.Request, to target) error {
 	idempotency, err := readIdempotencyKey(r.Header)
 	if err != nil {

@@ -88,7 +88,7 @@ func writePreview(w http.ResponseWriter, meta config.Standing, revert config.Rev
 	var listed []config.Undo
 	size := 0
 	for _, u := range plan.Undos[:min(len(plan.Undos), maxPreviewKeys)] {
-		// Now is the live entry, and Then the entry to restore. After a conflict, Merged is Now without the
+		// Now is the live entry. Then is the entry to restore. After a conflict, Merged is Now without the
 		// revision's change.
 		for _, e := range []*config.Entry{u.Now, u.Then, u.Merged} {
 			if e != nil {

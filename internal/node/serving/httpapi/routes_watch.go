@@ -34,7 +34,7 @@ const (
 	// restartID is the Last-Event-ID that asks for the state, as initial=1 does.
 	restartID = "initial"
 	// cursorTimeHeader carries the time of the revision that a watch resumes from, or 0. A store that was
-	// deleted and recreated reuses revision numbers, and the time tells the two apart. A client that sends the
+	// deleted and recreated reuses revision numbers, and the time distinguishes the two. A client that sends the
 	// header gets the revision's time with each server-sent event that has an ID. The cluster ID wouldn't do,
 	// because a recreated cluster has the same default ID. The time also needs no stored ID and no feature level.
 	cursorTimeHeader = "Conclave-Cursor-Time"
@@ -212,7 +212,7 @@ func (s *watchStream) beginSend() (release func()) {
 	return s.conn.BeginSend()
 }
 
-// run sends events until the stream ends. It starts with the keys of initial, unless that is nil. An error
+// run sends events until the stream ends. It starts with the keys of initial, unless initial is nil. An error
 // usually means that the client has disconnected or is too slow. Nothing more can be sent then.
 func (s *watchStream) run(ctx context.Context, initial *config.View) error {
 	s.out.retryHint(minReconnectDelay + rand.N(reconnectSpread))

@@ -24,7 +24,7 @@ const (
 	staleReconnectDelay = 50 * time.Millisecond
 )
 
-// staleTimer tells a watch when to end because its member is stale.
+// staleTimer signals when a watch must end because its member is stale.
 type staleTimer struct {
 	staleness.Departure
 	signal   *staleness.Signal

@@ -24,7 +24,7 @@ const maxCanIBytes = access.MaxDocumentBytes + 16<<10
 
 // getWhoami serves /v1/whoami. It returns the caller's identity, groups and permissions.
 func (h *Handler) getWhoami(w http.ResponseWriter, r *http.Request, to target) error {
-	// Scripts test a login by this refusal, so a caller without credentials must ask for an answer.
+	// Scripts test a login by this rejection, so a caller without credentials must ask for an answer.
 	if _, allowsAnonymous := preference(r, "allow-anonymous"); !allowsAnonymous {
 		if err := to.call.RequireIdentity(r.Context()); err != nil {
 			return err
@@ -61,8 +61,8 @@ func (h *Handler) getWhoami(w http.ResponseWriter, r *http.Request, to target) e
 }
 
 // accessDigest returns a hash of the caller's name, and of its mode, grants and sensitive prefixes in every
-// namespace. The console drops all that it has loaded when the hash changes. The revision of the access documents
-// would do that at each change of somebody else's rule or token too.
+// namespace. The console drops everything that it has loaded when the hash changes. The revision of the access
+// documents would do that at each change of another caller's rule or token too.
 func accessDigest(policy *access.Policy, caller access.Caller) string {
 	hash := sha256.New()
 	storeGrants := policy.GrantsFor(caller, "")

@@ -51,7 +51,7 @@ func (a *Authenticator) WithoutDead(d *access.Document) *access.Document {
 // issue time of the oldest unexpired store token.
 func (a *Authenticator) isDead(r access.Revocation, now time.Time, firstIssued map[string]time.Time) bool {
 	if r.IssuedBefore.IsZero() {
-		return false // It also matches the future tokens of a pod, and a node can't tell whether that pod exists.
+		return false // It also matches the future tokens of a pod, and a node can't determine whether that pod exists.
 	}
 	age := now.Sub(r.IssuedBefore) - revocationMargin
 	switch kind, _, _ := strings.Cut(r.Who, ":"); kind {

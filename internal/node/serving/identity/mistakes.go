@@ -14,8 +14,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/contract/admin"
 )
 
-// This file explains mistakes in the identity file, the JSON file (admin.IdentityFile) that tells a node which
-// ServiceAccount tokens and ID tokens to accept.
+// This file explains mistakes in the identity file, the JSON file (admin.IdentityFile) that says which ServiceAccount
+// tokens and ID tokens a node accepts.
 
 // maxUnknownFields limits the unknown fields that are named.
 const maxUnknownFields = 10

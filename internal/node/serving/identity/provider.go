@@ -173,7 +173,7 @@ func (p *provider) fetch(current *providerKeys) (*providerState, error) {
 	return next, nil
 }
 
-// Login tells a client how people sign in. Without a provider, it is zero.
+// Login describes how people sign in. Without a provider, it is zero.
 type Login struct {
 	Issuer   string   `json:"issuer,omitempty"`
 	ClientID string   `json:"clientID,omitempty"`

@@ -91,8 +91,8 @@ func (a *Authenticator) Reload() {
 	}
 }
 
-// providerFor returns the provider for a configuration, or nil without one. It reuses current, with its keys, if
-// the configuration is unchanged, and otherwise stops it.
+// providerFor returns the provider for a configuration, or nil if there is no configuration. It reuses current, with
+// its keys, if the configuration is unchanged, and otherwise stops it.
 func (a *Authenticator) providerFor(config *admin.OIDC, current *provider) *provider {
 	if current != nil {
 		if reflect.DeepEqual(config, &current.config) {

@@ -12,7 +12,7 @@ import (
 // The operator copies advice into a resource's status. So advice has shares in whole percent and no used sizes,
 // which would change that status with every write.
 
-// DescribeShortage explains the refusal of a write by a quota that may be far from full.
+// DescribeShortage explains the rejection of a write by a quota that may be far from full.
 func DescribeShortage(usedBytes, quotaBytes int64) string {
 	return fmt.Sprintf("%d%% of the quota's %d bytes are used, and the write doesn't fit the rest",
 		percent(usedBytes, quotaBytes), quotaBytes)

@@ -9,9 +9,9 @@ type kind struct {
 	// noun completes the sentence "namespace pay has used 95% of". A %d stands for the limit.
 	noun string
 	// right is the permission that reveals the use, on its namespace or else on the store. Every caller may see a
-	// kind without one, because /v1/cluster already shows the members' memory and disks.
+	// kind without a right, because /v1/cluster already shows the members' memory and disks.
 	right access.Right
-	// advice is empty for the quotas and the disks, whose advice depends on what fills them.
+	// advice is empty for the quotas and the disks, whose advice depends on the data that fills them.
 	advice string
 }
 

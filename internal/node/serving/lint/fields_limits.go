@@ -13,7 +13,7 @@ import (
 
 const (
 	// warningBudget is how long the response to a write waits for its warnings. The write is already applied, and a
-	// client that hears nothing would send it again, or report its outcome as unknown. A parser can't be interrupted,
+	// client that receives nothing would send it again, or report its outcome as unknown. A parser can't be interrupted,
 	// so the file that is being parsed is finished.
 	warningBudget = 500 * time.Millisecond
 	// maxFieldKeys limits the keys that one check lists, whether the caller may read them or not.

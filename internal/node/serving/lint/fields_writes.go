@@ -13,7 +13,7 @@ import (
 
 // This file gives each kind of write and dry run its field warnings.
 
-// These are the kinds of a dry run's findings, besides those of the store.
+// These are the kinds of a dry run's findings, besides the kinds of the store.
 const (
 	// FindingHarm is a reason to refuse the write.
 	FindingHarm config.FindingKind = "harm"

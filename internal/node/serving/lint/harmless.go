@@ -15,7 +15,7 @@ import (
 // maxHarmless limits each generation of harmlessMerges, to about 1 MiB.
 const maxHarmless = 30_000
 
-// mergeID is a digest of all that decides whether a merge has a harm.
+// mergeID is a digest of everything that decides whether a merge has a harm.
 type mergeID [16]byte
 
 func (c Check) idOf(m layered.Merge, schemaKeys []string) mergeID {

@@ -22,7 +22,7 @@ const MaxHarmsInText = 3
 type Report struct {
 	// Harms are the reasons to refuse the change, and Advice has the faults that are none.
 	Harms, Advice []layered.Harm
-	// Digest identifies the harms. It is empty without any.
+	// Digest identifies the harms. It is empty if there are no harms.
 	Digest string
 	// IsIncomplete is set if the member lacked a slot, time or memory. A later attempt can check more.
 	IsIncomplete bool
@@ -92,7 +92,7 @@ func (c Check) hasSchema(key string) bool {
 	return slices.ContainsFunc(c.View.Schemas(c.Namespace), covers)
 }
 
-// schemaKeys returns those of a merge's SchemaKeys that have a schema.
+// schemaKeys returns a merge's SchemaKeys that have a schema.
 func (c Check) schemaKeys(m layered.Merge) []string {
 	keys := m.SchemaKeys(func(key string) bool {
 		return slices.ContainsFunc(c.View.Schemas(c.Namespace), func(schema *config.AttachedSchema) bool {

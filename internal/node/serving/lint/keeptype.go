@@ -15,7 +15,7 @@ import (
 )
 
 // The node keeps a key's type for "put --value" and for curl. A read by the client would need the permission to
-// read, and would fill the audit log with refusals.
+// read, and would fill the audit log with denials.
 
 // A put searches replayVersionsMax versions of its key for earlier media types. A retry tries up to replayTypesMax.
 const (
@@ -132,7 +132,7 @@ func isStringAsTyped(value document.Part) bool {
 
 // EarlierType returns a warning if a put is stored as text, although it would have kept the media type
 // that its key lost in an earlier write. So the correction of broken JSON doesn't stay a string in silence. revision
-// is the put's.
+// is the put's revision.
 func (c Check) EarlierType(ctx context.Context, put config.Put, prefersKeep bool, revision uint64) []Warning {
 	if !MayKeepAnyType(put, prefersKeep) {
 		return nil

@@ -25,8 +25,8 @@ var (
 	yamlListStart   = regexp.MustCompile(`^((\s*#.*|---|\s*)\r?\n)*-\s`)
 )
 
-// kindOf returns the kind of a whole value. It returns valuekind.Unknown if only a costly parse would tell, and for a
-// file without content. It doesn't check the syntax of an object, a list or a quoted string.
+// kindOf returns the kind of a whole value. It returns valuekind.Unknown if only a costly parse would reveal the kind,
+// and for a file without content. It doesn't check the syntax of an object, a list or a quoted string.
 func kindOf(value document.Part) valuekind.Kind {
 	switch document.FileFormat(value) {
 	case "":
@@ -75,8 +75,8 @@ func yamlKind(value document.Part) valuekind.Kind {
 	return valuekind.Of(decoded)
 }
 
-// kindMistake describes how a value's kind differs from the kind of its base, or else from that of its old value. It
-// returns "" if they agree, or if the caller may not read the other value.
+// kindMistake describes how a value's kind differs from the kind of its base, or else from the kind of its old value.
+// It returns "" if they agree, or if the caller may not read the other value.
 func (c Check) kindMistake(w writtenValue) string {
 	kind := kindOf(w.Part)
 	if kind == valuekind.Unknown {
@@ -95,7 +95,7 @@ func (c Check) kindMistake(w writtenValue) string {
 	if w.old == nil || !c.mayRead(w.Key) {
 		return ""
 	}
-	// A lost media type has its own warning, and nobody gains one by accident.
+	// A lost media type has its own warning, and no value gains a media type by accident.
 	if isStructured(w.old.MediaType) != isStructured(w.MediaType) {
 		return ""
 	}

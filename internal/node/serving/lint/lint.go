@@ -19,10 +19,10 @@ type Store interface {
 	SchemasOf(view *config.View, namespace string) document.SchemasOf
 }
 
-// Linter holds what all checks of a member share. It is safe for concurrent use.
+// Linter holds the state that all checks of a member share. It is safe for concurrent use.
 type Linter struct {
 	// Files admits the parsing of written values, which no write can skip. Merges admits the merges and field warnings
-	// of writes. Starts has slots of its own, so that no writer can hold up a start, which may be the way back. Renders
+	// of writes. Starts has slots of its own, so that no writer can hold up a start, which may be a rollback. Renders
 	// wait for none of them.
 	Files, Merges, Starts *fairqueue.Queue
 

@@ -114,7 +114,7 @@ func (c Check) Start(ctx context.Context, channel *config.Channel, a *rollout.Ac
 	h := c.newHarmSearch()
 	diff.FromRelease = channel.Stable.Name
 	h.checkRelease(ctx, c.View, channel, next, diff)
-	if a.Release == "" { // Nobody names a release by accident.
+	if a.Release == "" { // A release is always named on purpose.
 		h.checkRepeat(c.View, channel, next, a.Now)
 	}
 	h.Advice = nil // The channel has its own warnings of empty layers.
@@ -228,7 +228,7 @@ func changedNames(view *config.View, channel *config.Channel, diff config.DiffOp
 func (h *harmSearch) checkRepeat(view *config.View, channel *config.Channel, next snapshot, skipsSteps bool) {
 	change, isRepeated := withdrawn.Repeated(view, next.namespace, channel, next.view, next.revision, skipsSteps)
 	if isRepeated {
-		// Somebody may have undone a forced repeat too. The digest that forced it must not do so again.
+		// A person may have undone a forced repeat too. The digest that forced it must not do so again.
 		h.Add(layered.Harm{Rule: remedy.RuleUndone, Key: change.Key, Occasion: change.LastRelease, Text: fmt.Sprintf(
 			"release %s was %s, and readers would get all its changes again; revert or correct them in the keys first",
 			change.Release, change.State)}, true)

@@ -129,7 +129,7 @@ func (c Check) emptiesPlainValue(old *config.Entry, value document.Part) bool {
 
 func isBlank(value []byte) bool { return len(bytes.TrimSpace(value)) == 0 }
 
-// probableMistakes describes what is suspect about a value. Each text completes a sentence that starts with the key.
+// probableMistakes describes what is suspicious about a value. Each text completes a sentence that starts with the key.
 func (c Check) probableMistakes(w writtenValue) (mistakes []string) {
 	format := document.FileFormat(w.Part)
 	looksJoined := textfile.LooksJoined(w.Key, string(format), w.MediaType, w.Value)

@@ -44,7 +44,7 @@ func (c Check) MayHarm(o config.Operation) bool {
 	return false
 }
 
-// formMistake says how the request's body has damaged a file, or returns "".
+// formMistake says how the request's body has corrupted a file, or returns "".
 func (c Check) formMistake(file document.Part) string {
 	if c.PutType == "" {
 		return ""

@@ -62,7 +62,7 @@ func (w *write) mergeOf(doc layered.Document) layered.Merge {
 		case i == 0 && stored != nil:
 			m.HidesBase = true
 		default:
-			// A hidden base that is absent may still have a schema, whose demands a harm would reveal.
+			// A hidden base that is absent may still have a schema, whose constraints a harm would reveal.
 			m.IsGuess = true
 			continue
 		}
@@ -126,7 +126,7 @@ func (w *write) mayRename() bool {
 }
 
 // checkRenames applies the rule for renamed files to the layers without a channel, whose readers get each write at
-// once. With a channel, a rename may take a write for each layer, so only the start judges it.
+// once. With a channel, a rename may take a write for each layer, so only the start checks it.
 func (w *write) checkRenames(ctx context.Context, h *harmSearch) {
 	isChecked := map[string]bool{}
 	keys := w.newReadableKeys(w.View.Revision, slices.Sorted(maps.Keys(w.values)))

@@ -171,8 +171,8 @@ func (f *WithPermit) AccessScope() (string, bool) { return "", false }
 //
 // A reason is the author's explanation of a write, like a commit message. A reason field in each command would change
 // the existing commands' bytes and fingerprints, and a retry with a reworded reason would then count as another write.
-// Below ReasonLevel, the store refuses a write with a reason. It doesn't drop the reason, because nobody could add it
-// to the revision later.
+// Below ReasonLevel, the store refuses a write with a reason. It doesn't drop the reason, because the reason couldn't
+// be added to the revision later.
 type WithReason struct {
 	Reason  string
 	Command []byte

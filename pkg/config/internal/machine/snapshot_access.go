@@ -59,7 +59,7 @@ func (r *frameReader) readAccess(c *contents, section sectionFields) error {
 }
 
 // hashAccessDocuments hashes the documents after the cursor. The store's document has the empty name, so the
-// cursor's at tells "not started" (0) from "resume after this name" (1).
+// cursor's at distinguishes "not started" (0) from "resume after this name" (1).
 func (s *scrubber) hashAccessDocuments() {
 	from := s.machine.scrub.namespace
 	if s.machine.scrub.at != 0 {

@@ -41,7 +41,7 @@ const (
 )
 
 // ProtectedWrites returns how many of a live key's last writes outlive pruning. That is HistoryVersions, if it is
-// set. The default is 3, but 0 if HistoryAgeMillis is below its default, because whoever shortens the age
+// set. The default is 3, but 0 if HistoryAgeMillis is below its default, because an admin who shortens the age
 // wants the store to forget. Below RetentionLevel, the result is 0.
 func (s Settings) ProtectedWrites() uint64 {
 	switch {

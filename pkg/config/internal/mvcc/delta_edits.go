@@ -118,7 +118,7 @@ func (f *editFinder) slot(text []byte) uint64 {
 }
 
 // nextMatch returns where the next common part starts in value (at) and in base (offset). The previous part
-// ended at copied in base. It returns the value's end if it finds none in about the first reach bytes.
+// ended at copied in base. It returns the value's end if it finds no match in about the first reach bytes.
 func (f *editFinder) nextMatch(base, value []byte, copied, reach int) (at, offset int) {
 	last := min(len(value)-matchBytes, reach+matchBytes)
 	for ; at <= last; at++ {

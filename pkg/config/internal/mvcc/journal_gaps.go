@@ -25,7 +25,7 @@ func (j *Journal) CheckSkipped(oldest, newest, revision uint64) error {
 	if newest-oldest < RevisionGap || revision <= oldest || revision >= newest {
 		return nil
 	}
-	// Only the first revision at or after the number matters. If it ends a gap, the number lies in that gap.
+	// Only the first revision at or after the number matters. If it ends a gap, the number is in that gap.
 	for r := range j.From(revision) {
 		if r.Number == revision || !r.EndsGap() {
 			break

@@ -5,7 +5,7 @@ import "encoding/binary"
 // Magic starts every snapshot.
 const Magic = "cnclave\x07"
 
-// Payloads returns what the frames of a snapshot hold.
+// Payloads returns the payloads of a snapshot's frames.
 func Payloads(snapshot []byte) (all [][]byte) {
 	for rest := snapshot[len(Magic):]; len(rest) > 0; {
 		length := binary.BigEndian.Uint32(rest)

@@ -1,6 +1,5 @@
-// Command pause holds a pod's namespaces open. It is the first process of every pod: it waits to be
-// told to stop and reaps orphans meanwhile, because a pod that shares its process namespace has no
-// other init.
+// Command pause holds a pod's namespaces open. It is the first process of every pod: it waits for a signal to stop, and
+// reaps orphans meanwhile, because a pod that shares its process namespace has no other init.
 package main
 
 import (

@@ -59,7 +59,7 @@ type tally struct {
 	skips   []string
 	timings []timing
 
-	// output holds what each test has printed, until the test ends.
+	// output holds the text that each test has printed, until the test ends.
 	output map[testID][]string
 }
 

@@ -139,7 +139,7 @@ func (r *Raft) handlePreVote(m *Message) {
 	case r.park.forked():
 		// This member's log has another history than the cluster's, so it can't evaluate the candidate's log. See
 		// fork.go.
-		reason = r.forkedVoteRefusal(m.From)
+		reason = r.forkedVoteRejection(m.From)
 	default:
 		reason = r.checkCandidateLog(m)
 	}
@@ -168,7 +168,7 @@ func (r *Raft) handleRequestVote(m *Message) {
 		// This term already has a leader, which won without this member's vote.
 		reason = ReasonLeaderAlive
 	case r.park.forked():
-		reason = r.forkedVoteRefusal(m.From)
+		reason = r.forkedVoteRejection(m.From)
 	default:
 		reason = r.checkCandidateLog(m)
 	}

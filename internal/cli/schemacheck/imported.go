@@ -60,7 +60,7 @@ func (p *prediction) readImport(ctx context.Context, entry Import) ([]File, erro
 	options := client.RenderOptions{Channel: entry.Channel, Format: client.FormatTree, Keys: client.Keys(entry.Keys...)}
 	rendered, err := p.store.client.Render(client.WithSensitive(ctx, &sensitive), entry.Namespace, options)
 	if err != nil {
-		return nil, p.reportRefusal(entry, err)
+		return nil, p.reportRejection(entry, err)
 	}
 	tree, err := client.DecodeTree(rendered.Bytes)
 	if err != nil {
@@ -93,8 +93,8 @@ func (p *prediction) readImport(ctx context.Context, entry Import) ([]File, erro
 	return files, nil
 }
 
-// reportRefusal adds a finding if a node refuses to render an import. It returns any other error.
-func (p *prediction) reportRefusal(entry Import, err error) error {
+// reportRejection adds a finding if a node refuses to render an import. It returns any other error.
+func (p *prediction) reportRejection(entry Import, err error) error {
 	switch {
 	case command.Denied(err): // A node also denies a misspelled channel, unless the caller may read the whole namespace.
 		p.reportUnread(entry, Error, "you may not read it, or it doesn't exist; check both names, and use credentials that read its layers")

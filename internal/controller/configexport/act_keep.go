@@ -49,8 +49,8 @@ func (r *reconciler) keepFailedPod(ctx context.Context, o *observed, pods []core
 	return nil
 }
 
-// deleteKeptPods deletes the retained pods that the decision discards.
-func (r *reconciler) deleteKeptPods(ctx context.Context, o *observed, d *rolloutDecision) (failures error) {
+// deleteRetainedPods deletes the retained pods that the decision discards.
+func (r *reconciler) deleteRetainedPods(ctx context.Context, o *observed, d *rolloutDecision) (failures error) {
 	for i := range o.rollout.keptPods {
 		pod := &o.rollout.keptPods[i]
 		if d.mode == rolloutOff || slices.Contains(d.plan.Discard, pod.Name) {

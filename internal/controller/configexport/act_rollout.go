@@ -45,7 +45,7 @@ func (r *reconciler) sendVerdicts(ctx context.Context, g *group, next []decision
 func (r *reconciler) cleanUp(ctx context.Context, g *group, o *observed, d *rolloutDecision) error {
 	keepErr := r.keepFailedPod(ctx, o, g.pods, &d.plan)
 	removeErr := r.removeTrials(ctx, d.obsoleteTrials)
-	return errors.Join(keepErr, removeErr, r.deleteKeptPods(ctx, o, d))
+	return errors.Join(keepErr, removeErr, r.deleteRetainedPods(ctx, o, d))
 }
 
 // followPlan deletes the pods that block an update, and creates or scales the trials. It leaves the trials alone

@@ -37,7 +37,7 @@ func buildReport(g *group, o *observed, d *decision) statusReport {
 	rollout := &d.rollout
 	r := statusReport{status: attempted.status, wait: o.deliveryWait(attempted)}
 	r.status.Rollout = o.rolloutStatus(rollout, attempted.ready)
-	r.status.Delivery = o.judgeDelivery(&r.status, d)
+	r.status.Delivery = o.evaluateDelivery(&r.status, d)
 	r.status.Advice = o.advice(rollout)
 	r.status.WasImmutable = o.isImmutable()
 	condition := g.readyWithRollout(rollout, attempted.ready)

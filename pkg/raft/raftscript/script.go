@@ -61,7 +61,7 @@ var scriptCommands = map[string]command{
 	"finish":   {1, onNode((*Cluster).finishOldestWrites)},
 	"wipe":     {1, onNode((*Cluster).wipe)},
 	"log":      {2, (*Cluster).seedLog},
-	"damage":   {2, onNode((*Cluster).damageLog)},
+	"damage":   {2, onNode((*Cluster).corruptLog)},
 	"keep":     {1, onNode((*Cluster).backUpDisk)},
 	"rollback": {1, onNode((*Cluster).rollBack)},
 	"space":    {2, onNode((*Cluster).setSpace)},

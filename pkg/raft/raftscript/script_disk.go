@@ -20,8 +20,8 @@ func requireStopped(n *node) error {
 	return nil
 }
 
-// damageLog makes a stopped node's disk lose its log from the index in args[0] on.
-func (c *Cluster) damageLog(n *node, args []string) error {
+// corruptLog makes a stopped node's disk lose its log from the index in args[0] on.
+func (c *Cluster) corruptLog(n *node, args []string) error {
 	v, err := strconv.ParseUint(args[0], 10, 64)
 	first := raft.Index(v)
 	if err != nil || first <= n.disk.base.Index || first > n.disk.last() {

@@ -113,7 +113,7 @@ func (l *lab) run(ctx context.Context) (*result, error) {
 	}
 	r := &result{trial: l.trial, Version: version}
 	if l.trial.Scene != nil {
-		err := l.playScene(ctx, r)
+		err := l.runScene(ctx, r)
 		// After Ctrl-C, the scene's own error would only mislead.
 		return r, cmp.Or(context.Cause(ctx), err)
 	}

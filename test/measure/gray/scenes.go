@@ -72,7 +72,7 @@ var scenes = []scene{
 	{
 		name:           "busy",
 		description:    "All members lack CPU for 30 s, while writes go to 3,000 watchers",
-		play:           playBusy,
+		play:           runBusy,
 		needsStaleness: true,
 		measures: []measure{
 			{endedCount, "ended watches", 300},
@@ -89,7 +89,7 @@ var scenes = []scene{
 	{
 		name:        "cut-busy",
 		description: "A follower is cut off for 50 s, and the others have little CPU to spare for its watchers",
-		play:        playCutBusy,
+		play:        runCutBusy,
 		cutsMember:  true,
 		measures: []measure{
 			{toMoveCount, "", noLimit},
@@ -108,7 +108,7 @@ var scenes = []scene{
 	{
 		name:        "return",
 		description: "400 Go clients connect at once to one member that lacks CPU",
-		play:        playReturn,
+		play:        runReturn,
 		soleMember:  true,
 		measures: []measure{
 			{unservedCount, "without a document after 60 s", 0},
@@ -120,14 +120,14 @@ var scenes = []scene{
 	{
 		name:        "narrow-link",
 		description: "A follower receives 20 Mbit/s, while 16 values of 512 KiB are written",
-		play:        playNarrowLink,
+		play:        runNarrowLink,
 		slowsMember: true,
 		measures:    largeValueMeasures,
 	},
 	{
 		name:        "narrow-disk",
 		description: "A follower's disk writes 2.5 MB/s, while 16 values of 512 KiB are written",
-		play:        playNarrowDisk,
+		play:        runNarrowDisk,
 		slowsMember: true,
 		loopDevices: true,
 		measures:    largeValueMeasures,

@@ -14,9 +14,9 @@ import (
 
 // This file has the two scenes in which a fleet watches a cluster that lacks CPU. Quotas are in millicores.
 
-// playBusy takes CPU from all members. Nothing is broken, and no member is better than another, so the watches
+// runBusy takes CPU from all members. Nothing is broken, and no member is better than another, so the watches
 // must stay where they are.
-func playBusy(ctx context.Context, s *stage) (counts, error) {
+func runBusy(ctx context.Context, s *stage) (counts, error) {
 	const (
 		lowQuota   = 50
 		usualQuota = 100
@@ -41,8 +41,8 @@ func playBusy(ctx context.Context, s *stage) (counts, error) {
 	return total, nil
 }
 
-// playCutBusy cuts a follower off from its peers. Its watches must move, without overloading the healthy members.
-func playCutBusy(ctx context.Context, s *stage) (counts, error) {
+// runCutBusy cuts a follower off from its peers. Its watches must move, without overloading the healthy members.
+func runCutBusy(ctx context.Context, s *stage) (counts, error) {
 	const (
 		quota     = 60
 		settling  = 5 * time.Second

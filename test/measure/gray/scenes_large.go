@@ -21,7 +21,7 @@ const (
 	catchUpTimeout       = 30 * time.Second
 )
 
-func playNarrowLink(ctx context.Context, s *stage) (counts, error) {
+func runNarrowLink(ctx context.Context, s *stage) (counts, error) {
 	// The queue holds 100 ms.
 	if err := s.limitInbound(narrowBytesPerSecond*8/1000, narrowBytesPerSecond/10); err != nil {
 		return nil, err
@@ -29,7 +29,7 @@ func playNarrowLink(ctx context.Context, s *stage) (counts, error) {
 	return s.writeLargeValues(ctx)
 }
 
-func playNarrowDisk(ctx context.Context, s *stage) (counts, error) {
+func runNarrowDisk(ctx context.Context, s *stage) (counts, error) {
 	if err := s.throttle("blkio.throttle.write_bps_device", narrowBytesPerSecond); err != nil {
 		return nil, err
 	}

@@ -21,9 +21,9 @@ const renderedPrefix = "doc/"
 
 var waitingReadersPattern = regexp.MustCompile(`(?m)^conclave_http_watches (\d+)`)
 
-// playReturn connects many Go clients at once to one throttled member. It measures the pkg/client that this
+// runReturn connects many Go clients at once to one throttled member. It measures the pkg/client that this
 // program was built with, whichever node runs.
-func playReturn(ctx context.Context, s *stage) (counts, error) {
+func runReturn(ctx context.Context, s *stage) (counts, error) {
 	const (
 		readers    = 400
 		keys       = 200

@@ -57,8 +57,8 @@ func (l *lab) prepareScene() error {
 	return l.issueCertificates()
 }
 
-// playScene waits for the cluster, runs the trial's scene, and fills in the result.
-func (l *lab) playScene(ctx context.Context, r *result) error {
+// runScene waits for the cluster, runs the trial's scene, and fills in the result.
+func (l *lab) runScene(ctx context.Context, r *result) error {
 	s, err := newStage(l)
 	if err != nil {
 		return err

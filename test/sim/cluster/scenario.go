@@ -79,7 +79,7 @@ func (s scenario) hooks() scenarioHooks {
 		scenarioLate:       {configure: configureLate},
 		scenarioEcho:       {configure: configureEcho, onElected: (*scenarioRunner).delayRepliesThenCut},
 		scenarioRivals:     {configure: configureRivals, onElected: (*scenarioRunner).failNewLeader},
-		scenarioNewcomer:   {configure: configureNewcomer},
+		scenarioNewcomer:   {configure: configureNewMember},
 		scenarioAudience:   {configure: configureAudience, onElected: (*scenarioRunner).isolateWithLearners},
 	}[s]
 }
@@ -307,8 +307,8 @@ func configureLate(o *Options, r *rand.Rand) {
 	o.Spares = max(1, min(o.Spares, maxNodes-o.Voters))
 }
 
-// configureNewcomer makes the log long and replication slow, so that a new member takes long to catch up.
-func configureNewcomer(o *Options, r *rand.Rand) {
+// configureNewMember makes the log long and replication slow, so that a new member takes long to catch up.
+func configureNewMember(o *Options, r *rand.Rand) {
 	o.Voters = pick(r, 2, 3)
 	o.Spares = 2
 	o.ChangeEvery = o.Timeout()

@@ -146,7 +146,7 @@ func (g *group) decide(o offer, own *v1.ExportOwnTrial) *decider {
 	default:
 		d.decideTrial()
 	}
-	d.planKeptPods()
+	d.planRetainedPods()
 	if g.hasUntriedContent() {
 		d.recordOwnTrial()
 		d.reportUntried()

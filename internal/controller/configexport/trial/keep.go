@@ -26,9 +26,9 @@ func ReportCrashLogs(pod *corev1.PodSpec) {
 	}
 }
 
-// planKeptPods plans to keep the last failed trial pod, and to delete all other retained pods. It gives up that pod
+// planRetainedPods plans to keep the last failed trial pod, and to delete all other retained pods. It gives up that pod
 // too once the user reverts the change, or another pod lacks quota.
-func (d *decider) planKeptPods() {
+func (d *decider) planRetainedPods() {
 	// The user has reverted the change if no rollout runs, and the store's current keys give every export the
 	// configuration that it already has.
 	keysDiffer := func(e *decodedExport) bool { return !e.KeysAreStable }
@@ -120,7 +120,7 @@ func (p *Pod) logCommand(namespace, container string, stops bool) string {
 	return command + " -c " + container
 }
 
-// recordFailedPod records a trial's failed pod for planKeptPods, unless the pod has no log. That is the case if
+// recordFailedPod records a trial's failed pod for planRetainedPods, unless the pod has no log. That is the case if
 // it is gone, or a missing key kept it from starting.
 func (d *decider) recordFailedPod(trial *trackedTrial, name string) {
 	p := podNamed(d.in.Trials[trial.name].Pods, name)

@@ -81,7 +81,7 @@ func (r *run) write(ctx context.Context, namespace string, document access.Docum
 // checkRules records a problem if the store would refuse some rules. It writes nothing.
 func (r *run) checkRules(ctx context.Context, namespace string, rules []access.Rule) error {
 	_, err := r.Store.PutAccess(ctx, namespace, &access.Document{Rules: rules}, client.AccessOptions{DryRun: true})
-	return r.recordRefusal(rulesOf(namespace), err)
+	return r.recordRejection(rulesOf(namespace), err)
 }
 
 // addStoreRules adds the new store-wide rules to the old ones.
@@ -100,7 +100,7 @@ func (r *run) addStoreRules(ctx context.Context) error {
 	declared, manual := access.SplitDeclared("", document.Rules)
 	declared = slices.Concat(wanted, without(declared, wanted))
 	err = r.write(ctx, "", withRules("", document, declared, without(manual, wanted)))
-	if refusalCause(err) != "" {
+	if rejectionCause(err) != "" {
 		// The new rules alone may fit the limits.
 		return r.checkRules(ctx, "", wanted)
 	}
@@ -136,7 +136,7 @@ func (r *run) replaceRules(ctx context.Context, namespace string, declared *[]v1
 		return nil
 	}
 	// Only the mark differs, as after an upgrade. No permission changes, so the result lists no change.
-	return r.recordRefusal(field, r.write(ctx, namespace, document))
+	return r.recordRejection(field, r.write(ctx, namespace, document))
 }
 
 func (r *run) logReplaced(field plan.Field, stored []access.Rule) {

@@ -66,7 +66,7 @@ func (r *run) endRules(ctx context.Context, namespace string) error {
 	}
 	document.Rules = kept
 	if err := r.write(ctx, namespace, document); err != nil {
-		return r.recordRefusal(field, err)
+		return r.recordRejection(field, err)
 	}
 	if len(ended) > 0 {
 		r.result.Ended = append(r.result.Ended, field)

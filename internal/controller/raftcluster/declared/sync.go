@@ -137,12 +137,12 @@ func (r *run) change(field plan.Field, write func() error) error {
 	if err == nil && !slices.Contains(r.result.Changed, field) {
 		r.result.Changed = append(r.result.Changed, field)
 	}
-	return r.recordRefusal(field, err)
+	return r.recordRejection(field, err)
 }
 
-// recordRefusal turns the store's rejection of a field into a problem. It returns other errors unchanged.
-func (r *run) recordRefusal(field plan.Field, err error) error {
-	cause := refusalCause(err)
+// recordRejection turns the store's rejection of a field into a problem. It returns other errors unchanged.
+func (r *run) recordRejection(field plan.Field, err error) error {
+	cause := rejectionCause(err)
 	if cause == "" {
 		return err
 	}
@@ -150,9 +150,9 @@ func (r *run) recordRefusal(field plan.Field, err error) error {
 	return nil
 }
 
-// refusalCause returns why the store refuses a write's content. It returns "" for nil, and for an error that a
+// rejectionCause returns why the store refuses a write's content. It returns "" for nil, and for an error that a
 // retry may fix.
-func refusalCause(err error) string {
+func rejectionCause(err error) string {
 	failure, ok := errors.AsType[*client.Error](err)
 	if !ok || failure.Code == "" {
 		return ""

@@ -196,7 +196,7 @@ func (c Check) wrappedValueMistake(w writtenValue) string {
 		return remedy.Hint(remedy.Body, "", "multipart")
 	case isPlainForm && bytes.HasPrefix(w.Value, []byte("value=")):
 		return remedy.Hint(remedy.Body, "", "value=")
-	case c.isSuspectWrapper(w, isPlainForm):
+	case c.isSuspiciousWrapper(w, isPlainForm):
 		return remedy.Hint(remedy.Body, "", "data")
 	case isForm && looksURLEncoded(w.Value):
 		return remedy.Hint(remedy.Body, "", "urlencode")
@@ -206,9 +206,9 @@ func (c Check) wrappedValueMistake(w writtenValue) string {
 	return ""
 }
 
-// isSuspectWrapper reports whether a value looks like the body of another store's API. A JSON value that is meant to
+// isSuspiciousWrapper reports whether a value looks like the body of another store's API. A JSON value that is meant to
 // look like that gets one warning, when the key is created or takes that form.
-func (c Check) isSuspectWrapper(w writtenValue, isPlainForm bool) bool {
+func (c Check) isSuspiciousWrapper(w writtenValue, isPlainForm bool) bool {
 	switch {
 	case !wrapperStart.Match(w.Value):
 		return false

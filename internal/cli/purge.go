@@ -93,7 +93,7 @@ func runPurge(ctx context.Context, env *command.Env, opts *purgeOptions) error {
 }
 
 // reportPurge waits for the members' disks, and prints their states and the data that the purge kept. It keeps
-// env.Advise, the advice that is printed below an error, up to date with its findings it learns.
+// env.Advise, the advice that is printed below an error, up to date with the facts that it learns.
 func reportPurge(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) error {
 	arguments := opts.namespace + command.ConnectionFlags(env)
 	env.Advise = func(error) string { return "To check again, run: {command} --status " + arguments }

@@ -43,7 +43,7 @@ func revisionNumber(set *appsv1.ReplicaSet) int {
 type deployment struct {
 	*appsv1.Deployment
 	writes *Writes
-	// current has the Deployment's template. It is nil if the template was changed while the Deployment is paused.
+	// current has the Deployment's template. It is nil if the template was changed while the Deployment was paused.
 	current *appsv1.ReplicaSet
 	old     []*appsv1.ReplicaSet
 	pods    []*corev1.Pod

@@ -104,6 +104,7 @@ func (c *Cache) listEntries(ctx context.Context, doc *Document, view *config.Vie
 	doc.checking.Lock()
 	defer doc.checking.Unlock()
 	doc.layerKeyCounts = keyCounts
+	doc.unmatched = doc.unmatchedLayers(view, doc.Revision, func(layer int) bool { return keyCounts[layer] > 0 })
 	doc.KeyCounts = []string{strings.Join(countTexts, ",")}
 	return layers, listBytes, nil
 }
@@ -120,12 +121,17 @@ func (c *Cache) render(ctx context.Context, doc *Document, job renderJob, layers
 	if c.Schemas != nil && doc.key.schemaRevision != 0 {
 		workspace.Schemas = c.Schemas(job.view, doc.key.Namespace)
 	}
+	violating := map[string]bool{}
+	workspace.OnViolations = recordViolatingKeys(violating)
 	loadedLayers := layers()
 	result, err := doc.key.runRenderer(workspace, loadedLayers)
 	if errors.Is(err, config.ErrTooLarge) {
 		return problem.ReplyTooLarge.Because("%v", err)
 	}
 	if err != nil {
+		return err
+	}
+	if err := doc.refuseNewViolations(workspace, job.view, violating); err != nil {
 		return err
 	}
 	warnings := doc.layerWarnings(job.view, loadedLayers)

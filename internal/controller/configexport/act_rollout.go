@@ -18,7 +18,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// This file carries out the plan of package trial for a group, which is a set of ConfigExports that roll out
+// This file executes the plan of package trial for a group, which is a set of ConfigExports that roll out
 // changes together. A trial is a ReplicaSet of extra (canary) pods that read a copy of the candidate, the new
 // content. A verdict is an export's report to its channel in the store on whether the pods work.
 
@@ -45,7 +45,7 @@ func (r *reconciler) sendVerdicts(ctx context.Context, g *group, next []decision
 func (r *reconciler) cleanUp(ctx context.Context, g *group, o *observed, d *rolloutDecision) error {
 	keepErr := r.keepFailedPod(ctx, o, g.pods, &d.plan)
 	removeErr := r.removeTrials(ctx, d.obsoleteTrials)
-	return errors.Join(keepErr, removeErr, r.deleteKeptPods(ctx, o, d))
+	return errors.Join(keepErr, removeErr, r.deleteRetainedPods(ctx, o, d))
 }
 
 // followPlan deletes the pods that block an update, and creates or scales the trials. It leaves the trials alone

@@ -34,7 +34,7 @@ type content struct {
 	keyCounts []int
 	// sources are the stored keys that source.keys found.
 	sources []string
-	// absentLayers are the spec's prefix and overlays that have no key at all, not even one that source.keys omits.
+	// absentLayers are the spec's prefix and overlays that have no key at all, not even a key that source.keys omits.
 	absentLayers []string
 	warnings     []string
 }

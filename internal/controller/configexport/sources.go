@@ -62,7 +62,7 @@ func (o *observed) emptyContentProblem(c content) configsync.ConditionReason {
 	switch {
 	case o.export.Spec.CopyOf != "" || len(c.files) > 0:
 		// A copy of a ConfigMap may be empty. Where that would be wrong, observeOriginal has already substituted
-		// other content, such as what the copy holds now.
+		// other content, such as the copy's current content.
 		return configsync.ConditionReason{}
 	case len(source.Keys) == 0:
 		return emptyPrefixProblem(c.layers(source)[0])

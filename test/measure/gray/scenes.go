@@ -20,7 +20,7 @@ type scene struct {
 	cutsMember bool
 	// needsStaleness is set if the scene proves nothing unless a member turns stale.
 	needsStaleness bool
-	// slowsMember is set if the scene writes large values beside a slow follower. It has no fleet and no CPU quotas.
+	// slowsMember is set if the scene writes large values while a follower is slow. It has no fleet or CPU quotas.
 	slowsMember bool
 	// loopDevices gives each member its own file system on a block device.
 	loopDevices bool
@@ -72,7 +72,7 @@ var scenes = []scene{
 	{
 		name:           "busy",
 		description:    "All members lack CPU for 30 s, while writes go to 3,000 watchers",
-		play:           playBusy,
+		play:           runBusy,
 		needsStaleness: true,
 		measures: []measure{
 			{endedCount, "ended watches", 300},
@@ -89,7 +89,7 @@ var scenes = []scene{
 	{
 		name:        "cut-busy",
 		description: "A follower is cut off for 50 s, and the others have little CPU to spare for its watchers",
-		play:        playCutBusy,
+		play:        runCutBusy,
 		cutsMember:  true,
 		measures: []measure{
 			{toMoveCount, "", noLimit},
@@ -108,7 +108,7 @@ var scenes = []scene{
 	{
 		name:        "return",
 		description: "400 Go clients connect at once to one member that lacks CPU",
-		play:        playReturn,
+		play:        runReturn,
 		soleMember:  true,
 		measures: []measure{
 			{unservedCount, "without a document after 60 s", 0},
@@ -120,14 +120,14 @@ var scenes = []scene{
 	{
 		name:        "narrow-link",
 		description: "A follower receives 20 Mbit/s, while 16 values of 512 KiB are written",
-		play:        playNarrowLink,
+		play:        runNarrowLink,
 		slowsMember: true,
 		measures:    largeValueMeasures,
 	},
 	{
 		name:        "narrow-disk",
 		description: "A follower's disk writes 2.5 MB/s, while 16 values of 512 KiB are written",
-		play:        playNarrowDisk,
+		play:        runNarrowDisk,
 		slowsMember: true,
 		loopDevices: true,
 		measures:    largeValueMeasures,

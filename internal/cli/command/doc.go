@@ -12,6 +12,7 @@
 //	login.go, kube.go        credentials; reaching a RaftCluster through kubectl
 //	context.go, cluster.go   saved contexts; naming the cluster that a command reaches
 //	idempotency.go           generated idempotency keys
+//	slow_check.go            waiting while a node checks a large change
 //	txn_limit.go, prune.go   transaction limits; deleting many keys, and the undo hint
 //	input.go, editor.go      files, prompts and the editor
 //	output.go, escape.go     text, JSON and YAML; escaping for terminals

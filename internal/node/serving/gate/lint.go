@@ -243,15 +243,14 @@ func (c *Call) CheckStart(
 	if a.Revert {
 		c.request.Force = "true" // Only a schema can refuse values that were stable.
 	}
-	check := c.lintIn(view, namespace)
-	report := check.Start(ctx, channel, a)
+	report := c.lintIn(view, namespace).Start(ctx, channel, a)
 	// Readers rely on a schema, so only those who may change it can exceed it.
 	if violations := report.Violations(); len(violations) > 0 {
 		return false, problem.NotApplied(problem.SchemaViolation.Because(
 			"%v. Force overrides no schema, so to roll out these values as they are, first change or delete the schema",
 			&HarmError{Harms: violations}))
 	}
-	if report.IsIncomplete && !a.Revert && (!c.forcesAll() || check.MayMergeUnderSchema(channel, a)) {
+	if report.IsIncomplete && !a.Revert && (!c.forcesAll() || report.SkipsSchemas) {
 		if header := c.request.ReplyHeader; header != nil && report.CheckedMerges > 0 {
 			header.Set("Conclave-Progress", strconv.Itoa(report.CheckedMerges))
 		}

@@ -151,22 +151,27 @@ func (s slowStore) SchemasOf(view *config.View, namespace string) document.Schem
 	}
 }
 
+// newSlowGate returns a gate with five merged files and a schema, whose starts have time for two validations.
+func newSlowGate(t *testing.T, schemaPrefix string) (*Gate, *config.Channel) {
+	g := newGate(t)
+	g.linter = lint.New(slowStore{g.store}, 10*time.Second)
+	const schema = `{"properties":{"a":{"maximum":1}}}`
+	attach := config.AttachSchema{Namespace: "pay", Prefix: schemaPrefix, Document: []byte(schema)}
+	_, err := g.store.AttachSchema(t.Context(), attach)
+	for i := 0; i < 10 && err == nil; i++ {
+		_, err = g.store.Put(t.Context(), yamlPut(fmt.Sprintf("%s/%d.yaml", []string{"base", "prod"}[i%2], i/2), "a: 1"))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	channel := &config.Channel{Name: "live"}
+	channel.Policy.Layers = []string{"base/", "prod/"}
+	return g, channel
+}
+
 func TestSlowStartReportsProgressUntilItPasses(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		g := newGate(t)
-		g.linter = lint.New(slowStore{g.store}, 10*time.Second)
-		schema := config.AttachSchema{Namespace: "pay", Prefix: "base/", Document: []byte(`{"type":"object"}`)}
-		if _, err := g.store.AttachSchema(t.Context(), schema); err != nil {
-			t.Fatal(err)
-		}
-		for i := range 10 {
-			key := fmt.Sprintf("%s/%d.yaml", []string{"base", "prod"}[i%2], i/2)
-			if _, err := g.store.Put(t.Context(), yamlPut(key, "a: 1")); err != nil {
-				t.Fatal(err)
-			}
-		}
-		channel := &config.Channel{Name: "live"}
-		channel.Policy.Layers = []string{"base/", "prod/"}
+		g, channel := newSlowGate(t, "base/")
 		start := func(wantErr error, wantProgress string) {
 			t.Helper()
 			call := admittedWriter(t, g, "")
@@ -183,4 +188,35 @@ func TestSlowStartReportsProgressUntilItPasses(t *testing.T) {
 		start(config.ErrOverloaded, "2")
 		start(nil, "")
 	})
+}
+
+func TestForcedSlowStartWaitsOnlyForMergesWithASchema(t *testing.T) {
+	for name, c := range map[string]struct {
+		schemaPrefix, lastOverlay, force string
+		want                             *problem.Kind
+	}{
+		"unforced":                 {"base/z", "a: 1", "", problem.Overloaded},
+		"forced":                   {"base/z", "a: 1", "true", nil},
+		"a violation in the last":  {"base/z", "a: 2", "true", problem.SchemaViolation},
+		"a schema for every merge": {"base/", "a: 1", "true", problem.Overloaded},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				g, channel := newSlowGate(t, c.schemaPrefix)
+				for _, put := range []config.Put{
+					yamlPut("base/z1.yaml", "a: 1"), yamlPut("prod/z1.yaml", "a: 1"),
+					yamlPut("base/z2.yaml", "a: 1"), yamlPut("prod/z2.yaml", c.lastOverlay),
+				} {
+					if _, err := g.store.Put(t.Context(), put); err != nil {
+						t.Fatal(err)
+					}
+				}
+				start := &rollout.Action{Action: "start"}
+				_, err := admittedWriter(t, g, c.force).CheckStart(t.Context(), g.store.Current(), "", channel, start)
+				if (err == nil) != (c.want == nil) || (err != nil && problem.KindOf(err) != c.want) {
+					t.Errorf("got %v, want %v", err, c.want)
+				}
+			})
+		})
+	}
 }

@@ -26,6 +26,8 @@ type Report struct {
 	Digest string
 	// IsIncomplete is set if the member lacked a slot, time or memory. A later attempt can check more.
 	IsIncomplete bool
+	// SkipsSchemas is set if the unchecked part of a start may have a merge with a schema.
+	SkipsSchemas bool
 	// CheckedMerges counts the merges that this search has found harmless, and that a later attempt will skip.
 	CheckedMerges int
 	// ExceedsLimits is set if a merged file is too large for any attempt to validate.
@@ -49,7 +51,9 @@ type harmSearch struct {
 	// isIncomplete is set once the search has run out of slots or time.
 	isIncomplete bool
 	// exceedsLimit is set if the validation of a merged file didn't finish, or the pairs couldn't be listed.
-	exceedsLimit  bool
+	exceedsLimit bool
+	// These are as in Report.
+	skipsSchemas  bool
 	checkedMerges int
 }
 
@@ -81,6 +85,7 @@ func (h *harmSearch) report() Report {
 	r := Report{
 		Harms: h.Harms, Advice: h.Advice,
 		IsIncomplete:  h.isIncomplete || isBusy,
+		SkipsSchemas:  h.skipsSchemas,
 		CheckedMerges: h.checkedMerges,
 		ExceedsLimits: h.exceedsLimit || (h.Err != nil && !isBusy),
 	}

@@ -3,6 +3,7 @@ package lint
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -108,7 +109,7 @@ func (c Check) Start(ctx context.Context, channel *config.Channel, a *rollout.Ac
 	ctx, cancel := context.WithTimeout(ctx, c.Linter.writeTimeout/2)
 	defer cancel()
 	if c.Linter.Starts.Enter(ctx, c.Namespace) != nil {
-		return Report{IsIncomplete: true}
+		return Report{IsIncomplete: true, SkipsSchemas: c.hasMergedSchema(next)}
 	}
 	defer c.Linter.Starts.Leave(c.Namespace)
 	h := c.newHarmSearch()
@@ -121,13 +122,7 @@ func (c Check) Start(ctx context.Context, channel *config.Channel, a *rollout.Ac
 	return h.report()
 }
 
-// MayMergeUnderSchema reports whether a schema may apply to a merged file of a start. A schema of only the last layer
-// never does.
-func (c Check) MayMergeUnderSchema(channel *config.Channel, a *rollout.Action) bool {
-	next, _ := c.target(channel, a)
-	return c.hasMergedSchema(next)
-}
-
+// hasMergedSchema reports whether a schema may apply to a merged file. A schema of only the last layer never does.
 func (c Check) hasMergedSchema(s snapshot) bool {
 	for _, schema := range c.View.Schemas(c.Namespace) {
 		for _, layer := range s.layers[:max(len(s.layers)-1, 0)] {
@@ -171,10 +166,19 @@ func (h *harmSearch) checkRelease(
 		m := layered.Merge{Before: stable.namesakes(name), After: next.namesakes(name), Layers: next.layers}
 		merges = append(merges, m)
 	}
+	// Force overrides no schema. So the merges with a schema come first, and a forced start needn't wait for the others.
+	var withSchema, others []layered.Merge
 	for _, m := range slices.Concat(merges, h.check.pairsOf(stable, next)) {
-		if !h.checkMerge(ctx, m) {
-			return
+		if len(h.check.schemaKeys(m)) > 0 {
+			withSchema = append(withSchema, m)
+		} else {
+			others = append(others, m)
 		}
+	}
+	endsSearch := func(m layered.Merge) bool { return !h.checkMerge(ctx, m) }
+	h.skipsSchemas = slices.ContainsFunc(withSchema, endsSearch) || errors.Is(h.Err, config.ErrOverloaded)
+	if h.skipsSchemas || slices.ContainsFunc(others, endsSearch) {
+		return
 	}
 	h.CheckRenames(next.release(), merges)
 	h.CheckSpellings(next.release(), merges)

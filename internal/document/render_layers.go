@@ -67,7 +67,7 @@ func (w *Workspace) renderNested(layers [][]namedPart, o RenderOptions, validato
 	var root any
 	var origins []layerCursor
 	nodes := 0
-	// overlaid maps each name that an overlay or the conversion changes to the key whose schemas must accept the result.
+	// overlaid maps each name that an overlay or the conversion changes to the key whose schemas must accept it.
 	overlaid := map[string]string{}
 	for i, parts := range layers {
 		if err := w.convertParts(parts); err != nil {

@@ -75,7 +75,8 @@ func (v *mergeValidator) warnOfViolation(key string, value any, schemaErr *Schem
 func DescribeRendered(value any, violation Violation) string {
 	step, remedy := "merge", "correct the overlay, or set the field that it replaces to null"
 	if text, _ := jsonpointer.ValueAt(value, violation.InstancePointer).(string); yamlscalar.IsZeroPadded(text) {
-		step, remedy = "conversion", "a number with a leading zero becomes text, so omit the zero, or write 0o for octal"
+		step = "conversion"
+		remedy = "a number with a leading zero becomes text, so omit the zero, or write 0o for octal"
 	}
 	violation = violation.WithoutNames()
 	keyword := cmp.Or(lastSegment(violation.SchemaPointer), "schema")

@@ -46,7 +46,8 @@ func (s *fixture) writeVerdict(files map[string]string) (verdict string) {
 	eventually(s.t, "decided", func() string {
 		conditions := s.field(set, "status.conditions")
 		for _, verdict = range []string{v1.ReasonSynced, v1.ReasonHarmfulChange, v1.ReasonSchemaViolation} {
-			if strings.Contains(conditions, fmt.Sprintf("observedGeneration:%d reason:%s ", set.GetGeneration(), verdict)) {
+			current := fmt.Sprintf("observedGeneration:%d reason:%s ", set.GetGeneration(), verdict)
+			if strings.Contains(conditions, current) {
 				return "decided"
 			}
 		}
@@ -96,7 +97,8 @@ func TestConfigSetAgreesWithCheckOnRandomChanges(t *testing.T) {
 				run("", "rollout", "start", s.pay, "staging", "--now")
 				run("", "rollout", "start", s.pay, "prod", "--now")
 				next := commits.RandomChange(r, files, step)
-				predicted, prediction := s.conclave(s.manifest("ConfigSet", "app", specOfFiles(next)), "check", s.pay, "-")
+				manifest := s.manifest("ConfigSet", "app", specOfFiles(next))
+				predicted, prediction := s.conclave(manifest, "check", s.pay, "-")
 				verdict := s.writeVerdict(next)
 				passes := verdict == v1.ReasonSynced && s.startsPass()
 				if passes != predicted {

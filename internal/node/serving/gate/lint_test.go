@@ -159,7 +159,8 @@ func newSlowGate(t *testing.T, schemaPrefix string) (*Gate, *config.Channel) {
 	attach := config.AttachSchema{Namespace: "pay", Prefix: schemaPrefix, Document: []byte(schema)}
 	_, err := g.store.AttachSchema(t.Context(), attach)
 	for i := 0; i < 10 && err == nil; i++ {
-		_, err = g.store.Put(t.Context(), yamlPut(fmt.Sprintf("%s/%d.yaml", []string{"base", "prod"}[i%2], i/2), "a: 1"))
+		key := fmt.Sprintf("%s/%d.yaml", []string{"base", "prod"}[i%2], i/2)
+		_, err = g.store.Put(t.Context(), yamlPut(key, "a: 1"))
 	}
 	if err != nil {
 		t.Fatal(err)

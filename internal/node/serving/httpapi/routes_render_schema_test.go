@@ -37,6 +37,7 @@ func (a *api) wantRenders(status int, says string) {
 func TestRenderFailsOnlyForANewViolation(t *testing.T) {
 	good, bad, schema := prodYAML("pool: 32"), prodYAML("pool: 320"), commonSchema
 	beside, baseEdit := prodYAML("pool: 320\nlog: info"), yamlOf("common/app.yaml", "pool: 9")
+	rollback := jsonPost("/v1/rollback/pay", `{"to":3}`)
 	const warning = "breaks its schema"
 	for name, c := range map[string]struct {
 		changes []request
@@ -59,7 +60,7 @@ func TestRenderFailsOnlyForANewViolation(t *testing.T) {
 		"a schema that is set again":  {setup(schema, bad, schema), 200, warning},
 		"edits beside an old one":     {setup(bad, schema, beside, baseEdit), 200, warning},
 		"a reverted correction":       {setup(bad, schema, good, bad), 200, warning},
-		"a rollback of a correction":  {setup(bad, schema, good, jsonPost("/v1/rollback/pay", `{"to":3}`)), 200, warning},
+		"a rollback of a correction":  {setup(bad, schema, good, rollback), 200, warning},
 		"an edit after such a revert": {setup(bad, schema, good, bad, beside), 200, warning},
 		"a placeholder":               {setup(schema, prodYAML("pool: ${POOL:9}")), 200, warning},
 	} {
@@ -86,7 +87,8 @@ func TestRenderServesAForcedViolation(t *testing.T) {
 
 func TestRenderOfAFixedVersionIgnoresNewViolations(t *testing.T) {
 	a := newAPI(t, nil)
-	a.all(yamlOf("common/app.yaml", "pool: 8"), commonSchema, prodYAML("pool: 320"), jsonPut("/v1/releases/pay/v1", "{}"))
+	a.all(yamlOf("common/app.yaml", "pool: 8"), commonSchema, prodYAML("pool: 320"))
+	a.all(jsonPut("/v1/releases/pay/v1", "{}"))
 	for _, query := range []string{"&revision=3", "&release=v1", "&explain=true"} {
 		a.all(getOf(commonRender + query))
 	}

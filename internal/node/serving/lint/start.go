@@ -166,7 +166,7 @@ func (h *harmSearch) checkRelease(
 		m := layered.Merge{Before: stable.namesakes(name), After: next.namesakes(name), Layers: next.layers}
 		merges = append(merges, m)
 	}
-	// Force overrides no schema. So the merges with a schema come first, and a forced start needn't wait for the others.
+	// Force overrides no schema. So the merges with one come first, and a forced start needn't wait for the others.
 	var withSchema, others []layered.Merge
 	for _, m := range slices.Concat(merges, h.check.pairsOf(stable, next)) {
 		if len(h.check.schemaKeys(m)) > 0 {

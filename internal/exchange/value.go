@@ -79,8 +79,11 @@ func SkipNote(key string, value []byte, mediaType string) string {
 	switch {
 	case isJSON && !document.AllowsComments(file) && isRelaxedJSON(text):
 		return "may keep its comments and trailing commas if its program accepts them; name it in --skip-syntax, and read it with --key or --to-dir"
-	case templateMark.Match(text) && new(document.Workspace).Mistake(file) != nil:
-		return "looks like a template; if its program expands it, name it in --skip-syntax"
+	case templateMark.Match(text):
+		// If only a name is repeated, the marks parse, and skipping the check would hide a real mistake.
+		if mistake := new(document.Workspace).Mistake(file); mistake != nil && !mistake.IsOnlyRepeat {
+			return "looks like a template; if its program expands it, name it in --skip-syntax"
+		}
 	}
 	return ""
 }

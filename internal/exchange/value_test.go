@@ -82,3 +82,16 @@ func TestCheckKeyQuotesNoValue(t *testing.T) {
 		}
 	}
 }
+
+func TestSkipNoteIgnoresTemplateMarksThatParse(t *testing.T) {
+	for text, wantsNote := range map[string]bool{
+		"pool: 8\nhost: <%= host %>\n":                        false,
+		"pool: 8\nhost: <%= host %>\npool: 9\n":               false,
+		"pool: 8\n<% if large %>\npool: 9\n<% end %>\n":       true,
+		"pool: 8\npool: 9\n<% if large %>\nb: 1\n<% end %>\n": true,
+	} {
+		if note := SkipNote("settings.yml", []byte(text), "application/yaml"); (note != "") != wantsNote {
+			t.Errorf("SkipNote(%q) = %q, want a note: %t", text, note, wantsNote)
+		}
+	}
+}

@@ -53,7 +53,7 @@ type SyncStatus struct {
 	// +optional
 	Revision int64 `json:"revision,omitempty"`
 
-	// conditions holds Ready. docs/troubleshooting.md explains each reason.
+	// conditions holds Ready. docs/troubleshooting.md lists the reasons.
 	// +optional
 	// +listType=map
 	// +listMapKey=type

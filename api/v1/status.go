@@ -101,7 +101,7 @@ type RaftClusterStatus struct {
 
 	// conditions report the cluster's health. Ready is the summary, Available means
 	// that the cluster has a quorum, and Stalled needs an admin.
-	// docs/troubleshooting.md explains each reason.
+	// docs/troubleshooting.md lists the reasons.
 	// +optional
 	// +listType=map
 	// +listMapKey=type

@@ -26,13 +26,14 @@ func readPage(t *testing.T, page string) string {
 	return string(text)
 }
 
-// TestTroubleshootingCoversEachConditionAndReason compares the page's sections and
-// tables with the constants of api/v1, both ways.
+// TestTroubleshootingCoversEachConditionAndReason compares the page's sections with the constants of api/v1, both
+// ways. A reason has a row only if its message is not enough. The others stand in a list, so that a search finds them.
 func TestTroubleshootingCoversEachConditionAndReason(t *testing.T) {
 	declared := declaredReasons(t)
 	told := map[string][]string{}
 	section := ""
-	row := regexp.MustCompile("^\\| \\*?`([A-Za-z]+)`\\*? \\|([^|]{10,})\\|([^|]{5,})\\|$")
+	row := regexp.MustCompile("^\\| `([A-Za-z]+)` \\|([^|]{10,})\\|([^|]{5,})\\|$")
+	quotedName := regexp.MustCompile("`([A-Za-z]+)`")
 	for line := range strings.SplitSeq(readPage(t, troubleshootingPage), "\n") {
 		if heading, ok := strings.CutPrefix(line, "### "); ok {
 			section = heading
@@ -40,18 +41,23 @@ func TestTroubleshootingCoversEachConditionAndReason(t *testing.T) {
 		if match := row.FindStringSubmatch(line); match != nil {
 			told[section] = append(told[section], match[1])
 		}
+		if strings.HasPrefix(line, "Healthy: ") || strings.HasPrefix(line, "The message explains ") {
+			for _, match := range quotedName.FindAllStringSubmatch(line, -1) {
+				told[section] = append(told[section], match[1])
+			}
+		}
 	}
 	for _, condition := range slices.Sorted(maps.Keys(declared)) {
 		for _, reason := range declared[condition] {
 			if !slices.Contains(told[condition], reason) {
-				t.Errorf("%s has no row for the reason %s under the heading ### %s", troubleshootingPage, reason, condition)
+				t.Errorf("%s doesn't list the reason %s under the heading ### %s", troubleshootingPage, reason, condition)
 			}
 		}
 	}
 	for _, condition := range slices.Sorted(maps.Keys(told)) {
 		for _, reason := range told[condition] {
 			if !slices.Contains(declared[condition], reason) {
-				t.Errorf("%s: under ### %s there is a row for %s, which isn't a reason of it in api/v1",
+				t.Errorf("%s: ### %s lists %s, which isn't a reason of it in api/v1",
 					troubleshootingPage, condition, reason)
 			}
 		}
@@ -100,19 +106,20 @@ func declaredReasons(t *testing.T) map[string][]string {
 	return reasons
 }
 
-// bookkeepingTypes lists the types that only the operator's bookkeeping uses. The reference has no tables for them.
-var bookkeepingTypes = []string{
-	"ExportHabit", "ExportOwnTrial", "ExportPod", "ExportProgress", "ExportShortage", "ExportUntried",
-}
-
-// Each field of the types in api/v1 must be in its type's table, or named below it as bookkeeping. The page is
-// generated, but the generator can be configured to omit fields.
+// Each field of the types in api/v1 must be in its type's table, or in the table of bookkeeping fields. The page is
+// generated, but the generator can be configured to omit fields. A type that only bookkeeping fields use has no table.
+// If any other field's type lacked its table, that field's link would fail TestNoLinkOrAnchorIsBroken.
 func TestReferenceListsEachField(t *testing.T) {
-	const page = "docs/reference/raftcluster.md"
+	const page = "docs/reference/resources.md"
 	told := map[string]string{}
 	for _, section := range regexp.MustCompile(`\n#+ `).Split(readPage(t, page), -1) {
 		heading, table, _ := strings.Cut(section, "\n")
 		told[heading] = table
+	}
+	for _, row := range regexp.MustCompile(`(?m)^\| \[(\w+)\].*`).FindAllStringSubmatch(told["Bookkeeping"], -1) {
+		for _, field := range regexp.MustCompile("`\\w+`").FindAllString(row[0], -1) {
+			told[row[1]] += "\n| " + field + " "
+		}
 	}
 	// These types are only embedded.
 	for embedded, outer := range map[string]string{
@@ -128,21 +135,20 @@ func TestReferenceListsEachField(t *testing.T) {
 		}
 		ast.Inspect(f.syntax, func(node ast.Node) bool {
 			kind, ok := node.(*ast.TypeSpec)
-			if !ok || strings.HasSuffix(kind.Name.Name, "List") || slices.Contains(bookkeepingTypes, kind.Name.Name) {
+			if !ok || told[kind.Name.Name] == "" {
 				return true
 			}
-			table, bookkeeping, _ := strings.Cut(told[kind.Name.Name], "\nBookkeeping: ")
 			for _, name := range jsonNames(t, kind) {
 				fields++
-				if !strings.Contains(table, "\n| `"+name+"` ") && !strings.Contains(bookkeeping, "`"+name+"`") {
+				if !strings.Contains(told[kind.Name.Name], "\n| `"+name+"` ") {
 					t.Errorf("%s has no row for %s of %s", page, name, kind.Name.Name)
 				}
 			}
 			return false
 		})
 	}
-	if fields < 50 {
-		t.Errorf("api/v1 has %d fields: has their way of being declared changed?", fields)
+	if fields < 300 {
+		t.Errorf("%s has tables for only %d fields of api/v1: has its layout changed?", page, fields)
 	}
 }
 

@@ -54,14 +54,14 @@ func alertSections(t *testing.T) map[string]string {
 	return sections
 }
 
-// Each alert links to a section of the manual that quotes its expression.
+// Each alert links to a section of the manual that names it.
 func TestEachAlertHasItsSectionAndEachSectionItsAlert(t *testing.T) {
 	sections, alerted := alertSections(t), map[string]bool{}
 	for _, rule := range readAlerts(t) {
 		_, anchor, _ := strings.Cut(rule.Annotations["runbook_url"], "/docs/troubleshooting.md#")
 		alerted[anchor] = true
-		if !strings.Contains(sections[anchor], "`"+rule.Expr+"`") {
-			t.Errorf("%s: the section %q doesn't name %s", rule.Alert, anchor, rule.Expr)
+		if !strings.Contains(sections[anchor], "**"+rule.Alert+"**") {
+			t.Errorf("the section %q doesn't name its alert %s", anchor, rule.Alert)
 		}
 		if severity := rule.Labels["severity"]; (severity != "critical" && severity != "warning") ||
 			rule.Annotations["summary"] == "" {

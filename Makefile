@@ -124,8 +124,8 @@ generate-into = $(TOOL) controller-gen object crd paths=./api/... output:object:
 	&& cat $(addprefix $(1)/,$(CONFIG_CRDS)) > $(1)/charts/conclave/files/config-crds.yaml \
 	&& cp config/monitoring/*.yaml config/monitoring/grafana/dashboard.json $(1)/charts/conclave/files \
 	&& $(TOOL) crd-ref-docs --log-level=ERROR --source-path=api/v1 --config=tools/crd-ref-docs/config.yaml --max-depth=20 --renderer=markdown \
-		--templates-dir=tools/crd-ref-docs/templates --output-path=$(1)/docs/reference/raftcluster.md
-GENERATED := api/v1/zz_generated.deepcopy.go config/crd/conclave.dev_raftclusters.yaml charts/conclave/files/crd.yaml docs/reference/raftcluster.md
+		--templates-dir=tools/crd-ref-docs/templates --output-path=$(1)/docs/reference/resources.md
+GENERATED := api/v1/zz_generated.deepcopy.go config/crd/conclave.dev_raftclusters.yaml charts/conclave/files/crd.yaml docs/reference/resources.md
 GENERATED += $(CONFIG_CRDS) charts/conclave/files/config-crds.yaml
 GENERATED += $(addprefix charts/conclave/files/,alerts.yaml monitors.yaml dashboard.json)
 

@@ -1,4 +1,4 @@
-# Settings of crd-ref-docs. make generate writes docs/reference/raftcluster.md from templates/page.tpl.
+# Settings of crd-ref-docs. make generate writes docs/reference/resources.md from templates/page.tpl.
 processor:
   ignoreTypes: ["(RaftCluster|ConfigSet|ConfigExport|ConfigChannel)List$"]
   ignoreFields: ["TypeMeta$"]

@@ -1,19 +1,20 @@
-{{- /* The template of docs/reference/raftcluster.md. crd-ref-docs starts at "gvList". */ -}}
+{{- /* The template of docs/reference/resources.md. crd-ref-docs starts at "gvList". */ -}}
 {{- define "gvList" -}}
-# Resource fields
+# Fields of all resources
 
 The fields of `conclave.dev/v1`, generated from `api/v1` by `make generate`: [RaftCluster](#raftcluster), [ConfigSet](#configset), [ConfigChannel](#configchannel) and [ConfigExport](#configexport).
-`kubectl explain` prints the same descriptions, and also describes the status fields that this page lists as bookkeeping. [Install](../operate/install.md) has examples.
+`kubectl explain` prints the same descriptions, also those of the [bookkeeping fields](#bookkeeping). [Install](../operate/install.md) has examples.
 {{ $page := dict "types" (first .).Types "shown" dict -}}
 
-{{- /* These fields only let the operator resume its work. The page names them, and omits their types. */ -}}
+{{- /* These fields only let the operator resume its work. The last section names them, and the page omits their types. */ -}}
 {{- $_ := set $page "bookkeeping" (dict
   "Operation" (list "targetMemberID" "podUID" "pvcUID" "clusterID" "fromClusterID")
-  "ConfigSetStatus" (list "observedClusterID" "appliedDigest" "observedDigest" "firstDigest" "deliveredDigest" "schemaDigests")
+  "ConfigSetStatus" (list "appliedGeneration" "appliedImports" "observedClusterID" "appliedDigest" "observedDigest" "firstDigest" "deliveredDigest" "schemaDigests")
   "ConfigChannelStatus" (list "caughtUpClusterID" "digest" "stableDigests" "awaited" "outageRetries")
   "ChannelRollout" (list "digest" "guarded" "overrides" "scheduledRetries")
   "ConfigExportStatus" (list "digest" "previousDigest" "changes" "filledOverlays" "sources" "sourceHash" "templateHash" "pairedPodSpecs" "untried")
-  "ExportRolloutStatus" (list "digest" "rejectedSetup" "setupChanged" "failingTime" "rescueFailed" "setAside"
+  "ExportDelivery" (list "releaseDigest" "digest" "templateHash" "bake" "proven" "unproven" "withdrawn" "edits")
+  "ExportRolloutStatus" (list "origins" "digest" "rejectedSetup" "setupChanged" "failingTime" "rescueFailed" "setAside"
     "startSeconds" "excused" "retries" "sharedTime" "progress" "failureTime" "returnTime" "noTrial" "habits" "pods"
     "shortages" "stableHash" "ownTrial")
 ) -}}
@@ -21,6 +22,15 @@ The fields of `conclave.dev/v1`, generated from `api/v1` by `make generate`: [Ra
 {{- range list "RaftCluster" "ConfigSet" "ConfigChannel" "ConfigExport" }}
 {{- template "tables" (list $page (index $page.types .)) }}
 {{- end }}
+## Bookkeeping
+
+These fields of the statuses only let the operator resume its work, so the tables above omit them.
+
+| type | fields |
+|---|---|
+{{ range $name, $fields := $page.bookkeeping -}}
+| [{{ $name }}](#{{ lower $name }}) | `{{ join "`, `" $fields }}` |
+{{ end }}
 {{- end -}}
 
 {{- /* The table of a type of this API, unless the page has it already. The arguments are the page and the type. */ -}}
@@ -42,12 +52,9 @@ The fields of `conclave.dev/v1`, generated from `api/v1` by `make generate`: [Ra
 {{- define "struct" }}
 {{- $page := first . }}
 {{- $type := last . }}
-{{- $omitted := list }}
 {{- $fields := list }}
 {{- range $type.Fields }}
-  {{- if has .Name (get $page.bookkeeping $type.Name | default list) }}
-    {{- $omitted = append $omitted .Name }}
-  {{- else }}
+  {{- if not (has .Name (get $page.bookkeeping $type.Name | default list)) }}
     {{- $fields = append $fields . }}
   {{- end }}
 {{- end }}
@@ -59,9 +66,6 @@ The fields of `conclave.dev/v1`, generated from `api/v1` by `make generate`: [Ra
 |---|---|---|
 {{ range $fields -}}
 | `{{ .Name }}` {{ template "type" .Type }} | {{ template "text" .Doc }} |{{ template "limits" . }} |
-{{ end }}
-{{- with $omitted }}
-Bookkeeping: `{{ join "`, `" . }}`.
 {{ end }}
 {{- range $fields }}{{ template "tables" (list $page .Type) }}{{ end }}
 {{- end -}}

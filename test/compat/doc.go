@@ -15,7 +15,10 @@
 //	testdata/surface    the latest release's documented names, one fact a line
 //
 // make test checks the fixtures of the latest release, but only one of its stores. It checks the surface except for
-// commands and exit codes. make ci checks the complete surface and all fixtures.
+// commands and exit codes. make ci checks the complete surface and all fixtures. The surface has no CEL rules.
+//
+// Each release wrote its own fixtures, because the current encoder would hide its own mistakes. For 0.3.0, an earlier
+// build of the same feature level wrote the stores, backup and copies.
 //
 // A store measures age by the elapsed time in its log, so idempotency keys and
 // history don't expire in a fixture. An encrypted fixture holds its key.

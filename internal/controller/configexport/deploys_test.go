@@ -59,7 +59,26 @@ func isTracing() bool { return *tracedSeed != 0 || *traceDeploys }
 // A false Delivered and a breach of promise 7 always fail the test. Any other breach that takes two unusual events is
 // only counted, and -v prints it. The test fails if more than one seed in seedsPerRareFailure has such a breach.
 //
-// To replay a seed, and print its script:
+// The cure for a seed can do harm that no promise watches. So add a rule to the controller only for:
+//
+//   - a false success;
+//   - a failure that needs at most one kind of unusual event: a fault, a manual change, a rename or a migration; or
+//   - a story on a real Kubernetes that ends worse than with plain Helm.
+//
+// Any other failing seed is counted, and not cured. About one seed in 200 is counted. These are the known causes:
+//
+//   - A rename or an edited copy meets a restore, a pause or a fault. A workload then restarts without need, or while
+//     its copy has the edit.
+//   - A rename abandons an update, and is reversed after another unusual event. A rollback may then return to the
+//     abandoned candidate.
+//   - A Deployment is resumed while the write of a candidate is refused. It then gets that candidate without a trial.
+//   - An undo meets a rename, and fails a later deploy.
+//
+// The test doesn't see a stale Delivered after a manual change, because it lets the exports see each such change
+// before it reads the verdict.
+//
+// Each seed has 30 events. make test runs 4 seeds, make test-long 500, and make release-check 5,000. -first chooses
+// other seeds. To replay a seed, and print its script:
 //
 //	go test ./internal/controller/configexport -run TestRandomDeploys -seed 17
 func TestRandomDeploys(t *testing.T) {

@@ -21,4 +21,25 @@
 // kills, a rollout, a backup and the tests of under 2 s. The ci tier adds partitions, a
 // power cut, resizing and an upgrade. The release tier repeats each fault many times, and
 // runs the fault tests again with encryption. With -v, lines that start with EVIDENCE give the results.
+//
+// # Memory and disk limits
+//
+//	CONCLAVE_TIER=release go test -timeout 2h ./test/e2e/process -v -run TestMemory
+//	CONCLAVE_TIER=release go test -timeout 1h ./test/e2e/process -v -run WithinTheVolume
+//
+// The first command runs members in cgroups (v1) of 512 MiB or 256 MiB, with a full store, the most readers, and the
+// largest request of every route. The kernel must kill no member, and no acknowledged value may be lost. Each load
+// prints its peak memory, and -flood-only REGEXP picks routes. Use an idle machine, because a lack of CPU causes
+// elections and timeouts, and raises the peak.
+//
+// The second command rewrites a full store on 1 GiB without a disk_full, also while a member is down. Under
+// saturating writes, a returning member may catch up only when the load ends.
+//
+// # Upgrades
+//
+//	go test ./test/e2e/process -run 'Upgrade|MixedVersions|Released'
+//
+// These tests run clusters of two versions under load and in partitions, with the latest release's programs. Those
+// that need a running store below level 9 use 0.12.0, because later releases raise it. They build the programs once
+// from the git history, into conclave/releases in the user's cache. A shallow clone skips them.
 package process

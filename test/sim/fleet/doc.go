@@ -5,6 +5,9 @@
 // (internal/node/rollout), the agent's verdicts (internal/agent/verdict), and the decisions of the ConfigChannel
 // and ConfigExport controllers. It models client.Follow and scripts as agents that save less state and report less.
 //
+// It models no edits of a ConfigExport, which the table tests and the model tests of package configexport cover. Its
+// pods are ready within 18 s.
+//
 // # Promises
 //
 // The simulator checks these promises against what the simulated programs really did. The baseline workload is a
@@ -20,7 +23,8 @@
 //  7. Arrival. If the baseline workload ends healthy on the version in git, so does the protected workload.
 //
 // "Seven promises" in docs/reference/rollouts.md lists every exception that the checks
-// allow. Before you add one, look for a better rule in the product.
+// allow. Before you add one, look for a better rule in the product. A workload that was scaled during its run is
+// also exempt from promise 1, from the deadline of a rescue, and from the check of Synced.
 //
 // After each decision of a ConfigExport, the simulator also calls trial.CheckInvariants.
 //

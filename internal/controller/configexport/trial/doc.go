@@ -93,7 +93,7 @@
 //
 // # Where a new rule goes
 //
-// docs/contribute/testing.md says when a rule may be added. A method that describes something, such as trackPod,
+// The comment of TestRandomDeploys says when a rule may be added. A method that describes something, such as trackPod,
 // changes nothing. The steps write to the state and the plan.
 //
 //	whether a pod works, fails or is blocked       classify in pods.go; missing_key.go

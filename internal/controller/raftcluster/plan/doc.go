@@ -24,4 +24,7 @@
 //  1. steps.go has its type and its stepInfo: whether live reads must confirm it,
 //     and which event reports it.
 //  2. Reconciler.executeStep, in ../act.go, has the case that makes its requests.
+//
+// A method on each step that takes it would put I/O back into this package. Without I/O, tests can explore every
+// reachable state.
 package plan

@@ -17,6 +17,10 @@
 // needs that Admit checked. A handler must touch only the keys that its needs name, even though a view holds all
 // keys.
 //
+// Writes are typed methods, so no handler can pass a context without the caller's permissions. [Call.Wait] gives its
+// callback read options instead of a view, because a render needs a second view when another request abandons the
+// shared one.
+//
 // What concerns rollouts and needs no Call is in the packages rollout, readerdoc, pending and withdrawn. Package lint
 // checks the content of a change.
 //

@@ -32,7 +32,7 @@ func TestTroubleshootingCoversEachConditionAndReason(t *testing.T) {
 	declared := declaredReasons(t)
 	told := map[string][]string{}
 	section := ""
-	row := regexp.MustCompile("^\\| `([A-Za-z]+)` \\|[^|]{10,}\\|$")
+	row := regexp.MustCompile("^\\| `([A-Z][A-Za-z]+)` \\|[^|]{10,}\\|$")
 	quotedName := regexp.MustCompile("`([A-Za-z]+)`")
 	for line := range strings.SplitSeq(readPage(t, troubleshootingPage), "\n") {
 		if heading, ok := strings.CutPrefix(line, "### "); ok {

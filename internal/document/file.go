@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
@@ -34,13 +35,15 @@ type FileOptions struct {
 	// Explain replaces the document with JSON that lists the key of each field, with that key's revision and last
 	// writer.
 	Explain bool
-	// OctalNumbers converts an unquoted 0755 of YAML to a number, as a schema reads it, instead of to a string.
+	// OctalNumbers converts an unquoted 0755 of YAML to a number, as a YAML reader does, instead of to a string.
 	OctalNumbers bool
 }
 
 var (
 	validSeparator = regexp.MustCompile(`^[A-Za-z0-9_]{0,8}$`)
-	validProfile   = regexp.MustCompile(`^([\pL\pN_.+@-]+(, *[\pL\pN_.+@-]+)*)?$`)
+	validProfile   = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^([\pL\pN_.+@-]+(, *[\pL\pN_.+@-]+)*)?$`)
+	})
 )
 
 const maxProfileBytes = 256
@@ -53,7 +56,7 @@ func (o FileOptions) Check() error {
 			docmodel.Clip(string(o.Format)))
 	case !validSeparator.MatchString(o.Separator):
 		return invalid("separator", "%q can't be part of a variable's name; use up to 8 letters, digits or _, such as __", docmodel.Clip(o.Separator))
-	case len(o.Profile) > maxProfileBytes || !validProfile.MatchString(o.Profile):
+	case len(o.Profile) > maxProfileBytes || !validProfile().MatchString(o.Profile):
 		return invalid("profile", "%q is not a list of names; use up to %d bytes, such as prod,eu",
 			docmodel.Clip(o.Profile), maxProfileBytes)
 	}
@@ -207,18 +210,16 @@ func (f *fileMerge) mergeAndEncode(sources []Part) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(sources) > 1 {
-		if err := f.validator.checkFile(sources[0].Key, root); err != nil {
-			return nil, err
-		}
-	}
 
 	format := f.options.Format
 	if format != Dotenv { // A dotenv result copies each value with its quotes, so its meaning can't change.
 		f.checkVariables(root)
 	}
-	if format == JSON || format == TOML {
-		f.convertAmbiguousScalars(root)
+	isConverted := (format == JSON || format == TOML) && f.convertAmbiguousScalars(root)
+	if len(sources) > 1 || isConverted {
+		if err := f.validator.checkFile(sources[0].Key, root); err != nil {
+			return nil, err
+		}
 	}
 	return f.write(root)
 }

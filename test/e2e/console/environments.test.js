@@ -183,6 +183,16 @@ test('a cell shows what a channel runs until a rollout brings the stored value',
   await page.locator('.runs').first().waitFor({ state: 'detached' });
 });
 
+test("a ConfigSet's environment without a folder gets a column", async (t) => {
+  await commit(cluster, 'bare', { 'web/base/app.yaml': 'pool: 8\n', 'web/prod/app.yaml': 'pool: 32\n' }, { configSet: 'web' });
+  for (const name of ['staging', 'prod', 'prdo']) {
+    await send(cluster, 'PUT', `/v1/channels/bare/web-${name}`, { prefix: 'web/', layers: ['web/base/', `web/${name}/`] });
+    if (name !== 'prdo') await send(cluster, 'POST', `/v1/rollouts/bare/web-${name}`, { action: 'start' });
+  }
+  const page = await visit(t, '#/environments/bare/web/');
+  assert.deepEqual(await row(page, 'pool'), ['8', '8 (inherited)', '32 (differs)']);
+});
+
 test('a running value under a sensitive prefix is masked too', async (t) => {
   await commit(cluster, 'rotated', { 'qa/db/password': 'x', 'prod/db/password': 'hunter1', 'prod/db/app.yaml': 'password: hunter2\n' });
   await send(cluster, 'PUT', '/v1/channels/rotated/live', { prefix: 'prod/db/', steps: ['100%'], bakeMillis: 0 });
@@ -226,9 +236,9 @@ test("Environments and Effective show a render's warnings", async (t) => {
   }
 });
 
-test('an environment that inherits a file or adds one gets no warning, but a layer without keys does', async (t) => {
+test('an environment that inherits a file or adds one gets no warning, but a layer without keys fails', async (t) => {
   await commit(cluster, 'inherits', { 'base/app.yaml': 'pool: 8\n', 'prod/app.yaml': 'pool: 32\n', 'staging/debug.yaml': 'trace: true\n' });
-  const page = await visit(t, '#/environments/inherits/');
+  const page = await visit(t, '#/environments/inherits/', { failedRequests: /404/ });
   await row(page, 'pool');
   await row(page, 'trace');
   assert.doesNotMatch(await page.getByRole('main').textContent(), /Warning/);
@@ -238,8 +248,8 @@ test('an environment that inherits a file or adds one gets no warning, but a lay
     assert.doesNotMatch(await page.getByRole('main').textContent(), /Warning/);
   }
   await go(page, '#/effective/inherits/?env=base/,staging/,prdo/&key=app.yaml');
-  await see(page, 'overlay "prdo/" has none of the requested files');
-  assert.equal(await page.locator('.notice p').count(), 1);
+  await see(page, 'overlay "prdo/" matches no key');
+  assert.equal(await page.locator('.effective').count(), 0);
 });
 
 test('long layers are read by the page, and no key seems absent', async (t) => {

@@ -386,8 +386,8 @@ spec:
                 format: int64
                 type: integer
               conditions:
-                description: conditions holds Ready. docs/troubleshooting.md explains
-                  each reason.
+                description: conditions holds Ready. docs/troubleshooting.md lists
+                  the reasons.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -1013,7 +1013,7 @@ spec:
                     type: boolean
                   retries:
                     description: retries counts how often the operator has replaced
-                      excused trials.
+                      trials whose pods also failed on the stable content.
                     format: int32
                     type: integer
                   returnTime:
@@ -1065,7 +1065,7 @@ spec:
                   startSeconds:
                     description: |-
                       startSeconds is how long the slowest pod of a workload without a trial took to get ready
-                      on the stable content. It is 0 if that is unknown.
+                      on the stable content. It is 0 if the time is unknown.
                     format: int64
                     type: integer
                 type: object

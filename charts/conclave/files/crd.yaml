@@ -104,7 +104,7 @@ spec:
                   mode:
                     description: |-
                       mode is the minimum mode of every store namespace. Without it, a new store is
-                      Enforced, and a running, retained or restored store keeps its mode. If that is
+                      Enforced, and a running, retained or restored store keeps its mode. If that mode is
                       Open, Ready is False until you set this field.
                     enum:
                     - Open
@@ -694,7 +694,7 @@ spec:
                     description: |-
                       resources replaces the default requests and limits of a Job's pod. By default it
                       requests 100m CPU and 64Mi, and its memory limit is 128Mi. Its CPU limit is the lower
-                      of one CPU and the members' limit, or none if they have none.
+                      of one CPU and the members' limit, or none if they have no CPU limit.
                     properties:
                       limits:
                         additionalProperties:
@@ -2364,9 +2364,9 @@ spec:
                         description: |-
                           afterSeconds is how long a member must be unreachable, for both the leader
                           and the operator, before it counts as lost. The cause must have lasted as long,
-                          and be one that a new volume may cure, such as a failing mount or a crash loop.
+                          and be a problem that a new volume may fix, such as a failing mount or a crash loop.
                           A pod never counts as lost while it is terminating, or while it lacks its image,
-                          configuration or memory. Neither does a forked member, or a stale one that the
+                          configuration or memory. Neither does a forked member, or a stale member that the
                           operator can reach.
                         format: int32
                         maximum: 604800
@@ -2477,7 +2477,7 @@ spec:
                   storageClassName:
                     description: |-
                       storageClassName names the StorageClass. Omit it for the default class, or
-                      set "" for none. You can change it only while the cluster has no member,
+                      set "" for no class. You can change it only while the cluster has no member,
                       volume or running pod.
                     maxLength: 253
                     type: string
@@ -2844,7 +2844,7 @@ spec:
                 description: |-
                   conditions report the cluster's health. Ready is the summary, Available means
                   that the cluster has a quorum, and Stalled needs an admin.
-                  docs/troubleshooting.md explains each reason.
+                  docs/troubleshooting.md lists the reasons.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

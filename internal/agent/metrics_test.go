@@ -32,8 +32,10 @@ func TestStalenessMetric(t *testing.T) {
 	expect("from the store", false)
 	_ = a.receive(t.Context(), readResult{err: errors.New("unknown CA")})
 	expect("in an outage", true)
-	expectError(t, offer(t, a, "{}"), "empty")
+	a.check = []string{"false"}
+	expectError(t, offer(t, a, "3"), "--check")
 	expect("after a rejected change", true)
+	a.check = nil
 	must(t, offer(t, a, "2"))
 	must(t, promql.CheckShipped("../../config/monitoring", promql.Agent, expect("after the next change", false)))
 }

@@ -49,7 +49,8 @@ func TestAgentPassesStoredNamesOfVariables(t *testing.T) {
 	g.save("names.awk",
 		`BEGIN { print ENVIRON["cluster.name"] "," ENVIRON["cluster_name"] "," ENVIRON["DB_POOL"] > "out" }`)
 	for keys, want := range map[string]string{
-		"--key .env": "a b,a b,\n", "--key app.yaml --key .env": "a b,a b,8\n", "--key app.yaml --key b.env": ",,8\n",
+		"--key .env": "a b,a b,\n", "--key app.yaml --key .env": "a b,a b,8\n",
+		"--key app.yaml --key b.env --optional b.env": ",,8\n",
 	} {
 		g.want("agent pay --prefix base/ --overlay prod/ "+keys+" -- awk -f names.awk", "", 0, "")
 		if got := g.load("out"); got != want {

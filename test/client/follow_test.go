@@ -37,6 +37,7 @@ func TestFollowReportsEachVerdict(t *testing.T) {
 	for _, name := range []string{"lenient", "strict"} {
 		readers.Go(func() {
 			o := client.FollowOptions{RenderOptions: client.RenderOptions{Prefix: "app/", Reader: name}}
+			o.Optional = client.Optional("app/") // The readers may start before its first key.
 			err := c.Follow(following, "pay", o, func(_ context.Context, d *client.Document) error {
 				if name == "strict" && strings.Contains(string(d.Bytes), "bad") {
 					return errors.New("bad mode")
@@ -73,7 +74,7 @@ func TestFollowReportsAPanic(t *testing.T) {
 			t.Errorf("panic %v, readers %+v, %v", cause, page, err)
 		}
 	}()
-	o := client.FollowOptions{RenderOptions: client.RenderOptions{Reader: "a"}}
+	o := client.FollowOptions{RenderOptions: client.RenderOptions{Reader: "a", Optional: client.Optional("*")}}
 	t.Error(c.Follow(t.Context(), "pay", o, func(context.Context, *client.Document) error { panic("boom") }))
 }
 

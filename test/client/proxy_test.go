@@ -111,7 +111,7 @@ func TestTagsThatAProxyWeakenedStillWork(t *testing.T) {
 	if settings, err := c.NamespaceSettings(ctx, "pay", client.ReadOptions{}); err != nil || settings.Revision != 2 {
 		t.Errorf("NamespaceSettings = %+v, %v, want revision 2", settings, err)
 	}
-	if document, err := c.Render(ctx, "pay", client.RenderOptions{}); err != nil ||
+	if document, err := c.Render(ctx, "pay", client.RenderOptions{Optional: client.Optional("*")}); err != nil ||
 		!strings.HasPrefix(document.ETag, `"`) {
 		t.Errorf("Render = %+v, %v, want a strong tag", document, err)
 	}

@@ -34,6 +34,8 @@ type Served struct {
 	Layers string
 	// Warning is set if the request's own layers give another document than the channel's.
 	Warning string
+	// Required has the names that must match for the reader to get the document.
+	Required rendercache.Names
 	// IsMisnamed is set if one of the request's names is unmatched, and no running rollout would change that.
 	IsMisnamed bool
 }
@@ -120,8 +122,9 @@ func (c *Call) renderServed(
 	channel := served.Channel
 	key.Layers = served.Layers
 	if !served.ShortForm { // The short form's layers always match.
-		key.Required = c.RequiredNames(key)
+		key.Required = c.RequiredNames(key) &^ ownLayers(channel, key.Layers)
 	}
+	served.Required = key.Required
 	// The candidate's changes might not affect this reader at all. To detect that, compare its document with the
 	// stable one. If that one can't be rendered, stableETag stays empty, and the two count as different.
 	choseCandidate := served.Rollout != 0

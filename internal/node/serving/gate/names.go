@@ -2,6 +2,7 @@ package gate
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,6 +33,18 @@ func (c *Call) RequiredNames(key rendercache.Key) rendercache.Names {
 func (c *Call) mayListFolder(namespace, layer string) bool {
 	need := access.Need{Right: access.Read, Namespace: namespace, Name: rendercache.AsFolder(layer), Prefix: true}
 	return c.decisionOf(c.policy.DecideFor(c.caller, need)) != denied
+}
+
+// ownLayers returns those of a request's layers that a channel declares. Its stable release may not record them yet.
+func ownLayers(channel *config.Channel, layers string) (own rendercache.Names) {
+	i := 0
+	for layer := range strings.SplitSeq(layers, rendercache.LayerSeparator) {
+		if slices.Contains(channel.Policy.Layers, layer) {
+			own |= rendercache.LayerName(i)
+		}
+		i++
+	}
+	return own
 }
 
 // isUnmatchedThroughout reports whether a request has an unmatched name in a channel's stable release, and also in the

@@ -184,6 +184,7 @@ func TestAnEnforcedNamespaceLeavesOtherClientsAlone(t *testing.T) {
 
 func TestARuleCoversOnlyItsKeyOrFolder(t *testing.T) {
 	a := newEnforcedAPI(t)
+	a.put("db/url", "1")
 	a.setAccess("pay", access.Document{Rules: append(appMay("db/", access.Read), appMay("app", access.Read)...)})
 	for prefix, status := range map[string]int{
 		"db/": 200, "db/u": 200, "db": 403, "db0": 403, "app": 403, "app/": 403, "": 403,

@@ -125,8 +125,8 @@ func TestAReaderWithFactsGetsAdvice(t *testing.T) {
 func TestADocumentThatEqualsTheStableOneIsNoCandidate(t *testing.T) {
 	a := rollingOut(t)
 	a.giveCandidate("first")
-	a.do(getOf("/v1/render/pay?channel=live&prefix=app/unchanged/", "Conclave-Reader: first")).wantHeader(t,
-		map[string]string{"Conclave-Release": "live-r2"})
+	render := getOf("/v1/render/pay?channel=live&prefix=app/unchanged/", "Conclave-Reader: first", anyOptional)
+	a.do(render).wantHeader(t, map[string]string{"Conclave-Release": "live-r2"})
 }
 
 func TestOnlyAStartWithoutStepsEndsAHold(t *testing.T) {

@@ -223,11 +223,11 @@ func (q *renderRead) renderAndCompare(ctx context.Context, call *gate.Call, read
 	// Report the requested consistency, although a long poll rereads locally. gate.Wait explains why that is
 	// correct.
 	meta.Level = q.readOpts.Level
-	if doc.Lacks(q.key.Required) && doc.Lacks(call.RequiredNames(q.key)) {
+	if doc.Lacks(q.key.Required) && doc.Lacks(q.requiredNames(call)) {
 		defer doc.Release()
 		result = renderResult{tag: absentTag, keyCounts: doc.KeyCounts, layers: doc.Layers, meta: meta}
 		if !q.awaitsNames() {
-			result.notFound = doc.NotFoundError(call.RequiredNames(q.key))
+			result.notFound = doc.NotFoundError(q.requiredNames(call))
 			result.isPartial = !doc.Absent
 		}
 		return result, result.notFound != nil, nil
@@ -246,6 +246,14 @@ func (q *renderRead) renderAndCompare(ctx context.Context, call *gate.Call, read
 		result.doc = nil
 	}
 	return result, result.doc != nil, nil
+}
+
+// requiredNames returns the names that had to match in the last render.
+func (q *renderRead) requiredNames(call *gate.Call) rendercache.Names {
+	if q.channel != nil {
+		return q.channel.served.Required
+	}
+	return call.RequiredNames(q.key)
 }
 
 // awaitsNames reports whether the client knows that a name matches nothing.

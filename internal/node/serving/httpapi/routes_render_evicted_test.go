@@ -82,12 +82,14 @@ func TestEvictedDocumentGivesNo304AfterChange(t *testing.T) {
 	}{
 		"changed key":     {func(a *api) { a.put("base/k", "2") }, 200},
 		"new key":         {func(a *api) { a.put("prod/new", "2") }, 200},
-		"deleted key":     {func(a *api) { a.remove("prod/other") }, 200},
+		"deleted key":     {func(a *api) { a.remove("prod/spare") }, 200},
+		"emptied layer":   {func(a *api) { a.remove("base/k") }, 404},
 		"lost permission": {func(a *api) { a.grant("base/", access.Read) }, 403},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				a := newEvictionAPI(t)
+				a.put("prod/spare", "1")
 				known := "If-None-Match: " + a.app(getOf(target)).header.Get("ETag")
 				a.evictBodies()
 				c.change(a)
@@ -97,6 +99,7 @@ func TestEvictedDocumentGivesNo304AfterChange(t *testing.T) {
 		t.Run(name+" during a wait", func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				a := newEvictionAPI(t)
+				a.put("prod/spare", "1")
 				known := "If-None-Match: " + a.app(getOf(target)).header.Get("ETag")
 				a.evictBodies()
 				p := a.poll(target+"&wait=60s", known, "Authorization: Bearer "+appToken)

@@ -10,6 +10,7 @@
 //	act.go         executing its action
 //	keys.go        reading the keys, and noting when they last changed
 //	blockers.go    reading what can block a start: an emptied layer, and the channel of spec.after
+//	edits.go       the edits of exports that a start waits for
 //	overridden.go  the changed fields that that channel overrides
 //	decision/      the decision, without clock or I/O
 //	withdrawn.go   the warning that a rollout brings withdrawn changes back

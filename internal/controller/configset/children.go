@@ -19,10 +19,17 @@ import (
 // The children, the ConfigChannels and ConfigExports of the environments, are written only while the store has the
 // declared keys. So a first release never lacks the keys of its commit, and a paused ConfigSet leaves them alone.
 
+// maxChildTries limits the writes of one child in a reconcile.
+const maxChildTries = 4
+
 // syncChildren creates, corrects and retires the children, and sets o.childVerdict.
 func (o *observed) syncChildren(ctx context.Context, d *configsync.Driver) {
 	for _, desired := range o.desiredChildren() {
 		isCurrent, err := o.syncChild(ctx, d, desired)
+		// The channels start once the status is written, so a child's own status write must not postpone its edit.
+		for tries := 1; tries < maxChildTries && apierrors.IsConflict(err); tries++ {
+			isCurrent, err = o.syncChild(ctx, d, desired)
+		}
 		o.recordChild(desired, isCurrent, err)
 	}
 	o.retireChildren(ctx, d)

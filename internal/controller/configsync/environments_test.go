@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness"
 	"github.com/conclave-dev/conclave/test/harness/tier"
@@ -161,4 +162,29 @@ func TestExportByHandFollowsEnvironmentWithoutFolder(t *testing.T) {
 	}
 	_, err := s.store.Channel(t.Context(), s.pay, "web-prod", store.ChannelOptions{})
 	must(t, err)
+}
+
+// TestEnvironmentWaitsForEditOfExport renames a file while the export's controller stands still.
+func TestEnvironmentWaitsForEditOfExport(t *testing.T) {
+	tier.Long(t)
+	s := fixtureWithKubelet(t, quick)
+	pods := s.in(t, s.shop)
+	withFile := func(name string) string {
+		return strings.Replace(service("web", "base/"+name+`: "a: 1"`, "prod"), "{name: prod,",
+			"{name: prod, export: {keys: ["+name+"]},", 1)
+	}
+	pods.program("web-prod")
+	pods.deliver("web", withFile("old.yaml"))
+	channel, first := pods.resource(v1.KindConfigChannel, "web-prod"), pods.lastRollout("web-prod")
+	eventually(t, "1", func() string { return pods.field(channel, "status.readers") })
+
+	reconcileExport := s.controllers.TakeOver(access.ConfigExports, s.shop)
+	set := pods.set(s.shop, "web", withFile("new.yaml"))
+	pods.await(channel, "Progressing", "once ConfigExport web-prod has seen its new spec")
+	s.equal("the last rollout before the export's reconcile", pods.lastRollout("web-prod"), first)
+	eventually(t, "observedGeneration:2 reason:Delivered", func() string {
+		_, _ = reconcileExport(t.Context(), "web-prod") // The next call repeats a failed reconcile.
+		return pods.field(set, "status.conditions")
+	})
+	s.equal("the pod", pods.runs("web-prod"), "new.yaml a: 1")
 }

@@ -100,11 +100,21 @@ func (s *fixture) resource(kind, name string) *unstructured.Unstructured {
 func (s *fixture) deliver(name, spec string) *unstructured.Unstructured {
 	s.t.Helper()
 	object := s.set(s.pay, name, spec)
+	api, err := client.NewWithWatch(s.env.Config, client.Options{Mapper: s.api.RESTMapper()})
+	must(s.t, err)
+	// Without a resource version, the watch begins with the current state.
+	only := &metav1.ListOptions{FieldSelector: "metadata.name=" + name, TimeoutSeconds: new(int64(300))}
+	changes, err := api.Watch(s.t.Context(), new(v1.ConfigSetList), &client.ListOptions{Namespace: s.pay, Raw: only})
+	must(s.t, err)
+	defer changes.Stop()
 	set := new(v1.ConfigSet)
-	for began := time.Now(); time.Since(began) < 3*time.Minute; time.Sleep(200 * time.Millisecond) {
-		must(s.t, s.api.Get(s.t.Context(), client.ObjectKeyFromObject(object), set))
+	for change := range changes.ResultChan() {
+		var isSet bool
+		if set, isSet = change.Object.(*v1.ConfigSet); !isSet {
+			s.t.Fatalf("the watch of ConfigSet %s failed: %v", name, change.Object)
+		}
 		verdict := cmp.Or(meta.FindStatusCondition(set.Status.Conditions, v1.ConditionStalled), new(metav1.Condition))
-		if verdict.ObservedGeneration != set.Generation {
+		if verdict.ObservedGeneration != object.GetGeneration() {
 			continue
 		}
 		if verdict.Reason == v1.ReasonDelivered {
@@ -122,6 +132,15 @@ func (s *fixture) deliver(name, spec string) *unstructured.Unstructured {
 	}
 	s.t.Fatalf("%s isn't delivered: %s", spec, report)
 	return nil
+}
+
+// markRetired waits until a child is retired, and changes the time of its mark.
+func (s *fixture) markRetired(kind, name string, at time.Time) {
+	s.t.Helper()
+	child := s.resource(kind, name)
+	eventually(s.t, v1.AnnotationRetiredTime, func() string { return s.field(child, "metadata.annotations") })
+	mark := at.Format(time.RFC3339)
+	s.patch(child, fmt.Sprintf(`{"metadata": {"annotations": {%q: %q}}}`, v1.AnnotationRetiredTime, mark))
 }
 
 // check runs conclave check on a ConfigSet of pay, and returns its exit status and output.

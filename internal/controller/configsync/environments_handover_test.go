@@ -105,11 +105,8 @@ func (s *fixture) takeOverAndGiveBack(flags string, prunes, setFirst bool) {
 	if setFirst {
 		s.set(s.pay, "app", keys)
 		// kubectl may need longer than the children wait, so move their marks into the future.
-		later := time.Now().Add(time.Hour).Format(time.RFC3339)
 		for name, kind := range children {
-			child := s.resource(kind, name)
-			eventually(s.t, v1.AnnotationRetiredTime, func() string { return s.field(child, "metadata.annotations") })
-			s.patch(child, fmt.Sprintf(`{"metadata": {"annotations": {%q: %q}}}`, v1.AnnotationRetiredTime, later))
+			s.markRetired(kind, name, time.Now().Add(time.Hour))
 		}
 	}
 	s.kubectlApply(flags, byHand...)

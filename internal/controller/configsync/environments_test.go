@@ -1,9 +1,12 @@
 package configsync_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -164,27 +167,41 @@ func TestExportByHandFollowsEnvironmentWithoutFolder(t *testing.T) {
 	must(t, err)
 }
 
-// TestEnvironmentWaitsForEditOfExport renames a file while the export's controller stands still.
+// TestEnvironmentWaitsForEditOfExport renames a file while the export's reconciles stand still.
 func TestEnvironmentWaitsForEditOfExport(t *testing.T) {
 	tier.Long(t)
-	s := fixtureWithKubelet(t, quick)
-	pods := s.in(t, s.shop)
+	all := fixtureWithKubelet(t, quick)
+	s := all.in(t, all.shop)
+	var reconcile func(context.Context, string) (string, error)
+	eventually(t, "true", func() string {
+		reconcile = all.controllers.TakeOver(access.ConfigExports, s.pay)
+		return fmt.Sprint(reconcile != nil)
+	})
+	var standstill sync.Mutex
+	var running sync.WaitGroup
+	running.Go(func() {
+		for ; t.Context().Err() == nil; time.Sleep(quick) {
+			if standstill.TryLock() {
+				_, _ = reconcile(t.Context(), "web-prod") // The next call repeats a failed reconcile.
+				standstill.Unlock()
+			}
+		}
+	})
+	t.Cleanup(running.Wait)
 	withFile := func(name string) string {
 		return strings.Replace(service("web", "base/"+name+`: "a: 1"`, "prod"), "{name: prod,",
 			"{name: prod, export: {keys: ["+name+"]},", 1)
 	}
-	pods.program("web-prod")
-	pods.deliver("web", withFile("old.yaml"))
-	channel, first := pods.resource(v1.KindConfigChannel, "web-prod"), pods.lastRollout("web-prod")
-	eventually(t, "1", func() string { return pods.field(channel, "status.readers") })
+	s.program("web-prod")
+	s.deliver("web", withFile("old.yaml"))
+	channel, first := s.resource(v1.KindConfigChannel, "web-prod"), s.lastRollout("web-prod")
+	eventually(t, "1", func() string { return s.field(channel, "status.readers") })
 
-	reconcileExport := s.controllers.TakeOver(access.ConfigExports, s.shop)
-	set := pods.set(s.shop, "web", withFile("new.yaml"))
-	pods.await(channel, "Progressing", "once ConfigExport web-prod has seen its new spec")
-	s.equal("the last rollout before the export's reconcile", pods.lastRollout("web-prod"), first)
-	eventually(t, "observedGeneration:2 reason:Delivered", func() string {
-		_, _ = reconcileExport(t.Context(), "web-prod") // The next call repeats a failed reconcile.
-		return pods.field(set, "status.conditions")
-	})
-	s.equal("the pod", pods.runs("web-prod"), "new.yaml a: 1")
+	standstill.Lock()
+	s.set(s.pay, "web", withFile("new.yaml"))
+	s.await(channel, "Progressing", "once ConfigExport web-prod has seen its new spec")
+	s.equal("the last rollout before the export's reconcile", s.lastRollout("web-prod"), first)
+	standstill.Unlock()
+	s.deliver("web", withFile("new.yaml"))
+	s.equal("the pod", s.runs("web-prod"), "new.yaml a: 1")
 }

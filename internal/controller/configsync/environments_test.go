@@ -1,15 +1,19 @@
 package configsync_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness"
 	"github.com/conclave-dev/conclave/test/harness/tier"
@@ -161,4 +165,43 @@ func TestExportByHandFollowsEnvironmentWithoutFolder(t *testing.T) {
 	}
 	_, err := s.store.Channel(t.Context(), s.pay, "web-prod", store.ChannelOptions{})
 	must(t, err)
+}
+
+// TestEnvironmentWaitsForEditOfExport renames a file while the export's reconciles stand still.
+func TestEnvironmentWaitsForEditOfExport(t *testing.T) {
+	tier.Long(t)
+	all := fixtureWithKubelet(t, quick)
+	s := all.in(t, all.shop)
+	var reconcile func(context.Context, string) (string, error)
+	eventually(t, "true", func() string {
+		reconcile = all.controllers.TakeOver(access.ConfigExports, s.pay)
+		return fmt.Sprint(reconcile != nil)
+	})
+	var standstill sync.Mutex
+	var running sync.WaitGroup
+	running.Go(func() {
+		for ; t.Context().Err() == nil; time.Sleep(quick) {
+			if standstill.TryLock() {
+				_, _ = reconcile(t.Context(), "web-prod") // The next call repeats a failed reconcile.
+				standstill.Unlock()
+			}
+		}
+	})
+	t.Cleanup(running.Wait)
+	withFile := func(name string) string {
+		return strings.Replace(service("web", "base/"+name+`: "a: 1"`, "prod"), "{name: prod,",
+			"{name: prod, export: {keys: ["+name+"]},", 1)
+	}
+	s.program("web-prod")
+	s.deliver("web", withFile("old.yaml"))
+	channel, first := s.resource(v1.KindConfigChannel, "web-prod"), s.lastRollout("web-prod")
+	eventually(t, "1", func() string { return s.field(channel, "status.readers") })
+
+	standstill.Lock()
+	s.set(s.pay, "web", withFile("new.yaml"))
+	s.await(channel, "Progressing", "once ConfigExport web-prod has seen its new spec")
+	s.equal("the last rollout before the export's reconcile", s.lastRollout("web-prod"), first)
+	standstill.Unlock()
+	s.deliver("web", withFile("new.yaml"))
+	s.equal("the pod", s.runs("web-prod"), "new.yaml a: 1")
 }

@@ -10,7 +10,10 @@ import (
 
 // No write takes common/ for a base, so only the render can apply its schema.
 
-const commonRender = "/v1/render/pay?prefix=common/&overlay=eu/&overlay=prod/"
+func commonRender(query string) request {
+	render := getOf("/v1/render/pay?prefix=common/&overlay=eu/&overlay=prod/" + query)
+	return withHeader(render, "Conclave-Optional: eu/,prod/")
+}
 
 var commonSchema = jsonPut("/v1/schemas/pay/common/",
 	`{"properties":{"pool":{"type":"integer","maximum":100},"users":{"additionalProperties":{"type":"integer"}}}}`)
@@ -23,7 +26,7 @@ func prodYAML(text string) request { return yamlOf("prod/app.yaml", text) }
 func (a *api) wantRenders(status int, says string) {
 	a.t.Helper()
 	for _, query := range []string{"&key=app.yaml", "&key=app.yaml", "&format=tree", "&format=json", "&format=env"} {
-		got := a.do(getOf(commonRender + query))
+		got := a.do(commonRender(query))
 		text := got.body
 		if got.status == 200 {
 			text = strings.Join(got.header.Values("Conclave-Warning"), "\n")
@@ -69,7 +72,7 @@ func TestRenderFailsOnlyForANewViolation(t *testing.T) {
 				a := newAPI(t, nil)
 				a.all(yamlOf("common/app.yaml", "pool: 8"))
 				for _, change := range c.changes {
-					a.do(getOf(commonRender + "&key=app.yaml")) // A cached result must not outlive the change.
+					a.do(commonRender("&key=app.yaml")) // A cached result must not outlive the change.
 					a.all(change)
 				}
 				a.wantRenders(c.status, c.says)
@@ -90,7 +93,7 @@ func TestRenderOfAFixedVersionIgnoresNewViolations(t *testing.T) {
 	a.all(yamlOf("common/app.yaml", "pool: 8"), commonSchema, prodYAML("pool: 320"))
 	a.all(jsonPut("/v1/releases/pay/v1", "{}"))
 	for _, query := range []string{"&revision=3", "&release=v1", "&explain=true"} {
-		a.all(getOf(commonRender + query))
+		a.all(commonRender(query))
 	}
 	a.wantRenders(409, "/pool")
 }

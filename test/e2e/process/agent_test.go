@@ -53,7 +53,7 @@ func TestAgentWithNginx(t *testing.T) {
 	a.awaitPage(a.http, "size 1m")
 	good, pid := a.read("nginx.conf"), a.read("nginx.pid")
 	for _, bad := range [][3]string{
-		{"PUT", "size", "--check"}, {"DELETE", "size", "matches no key"}, {"PUT", "other", "no such key"},
+		{"PUT", "size", "--check"}, {"DELETE", "size", "matches no key"}, {"PUT", "other", "test for it with has"},
 		{"PUT", "other/below", "render_conflict"},
 	} {
 		c.mustCall(bad[0]+" /v1/kv/e2e/app/"+bad[1], map[string]string{"PUT": secretValue}[bad[0]])

@@ -91,7 +91,7 @@ func TestChannelDeletionReverted(t *testing.T) {
 	s.put(s.pay, "app/a", "one")
 	const spec = "silence: 5m" // A finalizer that waited so long would fail remove.
 	live, stable := s.syncedChannel("live", spec)
-	export := s.await(s.export(s.pay, "web", "source: {channel: live}"), "Synced")
+	export := s.await(s.export(s.pay, "web", "source: {prefix: app/, channel: live}"), "Synced")
 	s.remove(live)
 	s.awaitEventText("/web names it")
 

@@ -143,13 +143,13 @@ func TestEnvironmentForcesOnlyNamedRefusal(t *testing.T) {
 	tier.Long(t)
 	s := fixtureWithKubelet(t, quick)
 	s.program("web-prod")
-	s.deliver("web", service("web", `base/app.yaml: "a: 1", prod/app.yaml: "a: 2"`, "prod"))
-	renamed := service("web", `base/app.yml: "a: 1", prod/app.yaml: "a: 2"`, "prod")
+	s.deliver("web", service("web", `base/app.yaml: "a: 1\nb: 1", prod/app.yaml: "a: 2"`, "prod"))
+	renamed := service("web", `base/app.yml: "a: 1\nb: 1", prod/app.yaml: "a: 2"`, "prod")
 	set := s.await(s.set(s.pay, "web", renamed), "KeysRefused", v1.AnnotationForce)
 	_, digest, _ := strings.Cut(s.field(set, "status.conditions"), v1.AnnotationForce+`: "`)
 	s.patch(set, fmt.Sprintf(`{"metadata": {"annotations": {%q: %q}}}`, v1.AnnotationForce, digest[:12]))
 	s.deliver("web", renamed+", message: forced")
-	s.equal("the pod", s.runs("web-prod"), "app.yaml a: 2\napp.yml a: 1")
+	s.equal("the pod", s.runs("web-prod"), "app.yaml a: 2\napp.yml a: 1\napp.yml b: 1")
 }
 
 // TestExportByHandFollowsEnvironmentWithoutFolder stands for an export in another Kubernetes namespace.

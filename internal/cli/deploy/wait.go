@@ -288,7 +288,8 @@ func (w *waiter) trackUnusedCopies(set *configSet, now time.Time) rolloutStatus 
 	if now.Sub(w.unusedSince) < unusedGrace {
 		return rolloutStatus{Message: "No workload refers to " + copies + " yet."}
 	}
-	message := "no workload refers to " + copies + ", so the pods aren't protected; deploy with the post-renderer or the patch"
+	message := "no workload refers to " + copies + ", so the pods aren't protected; " +
+		"check the names in restart and in the pod templates, or deploy a protected chart with the post-renderer or the patch"
 	return rolloutStatus{Reason: reasonCopiesUnused, Message: message}
 }
 

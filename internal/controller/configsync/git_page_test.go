@@ -28,9 +28,12 @@ func TestGitPagePipeline(t *testing.T) {
 	for name, s := range map[string]*fixture{"eu": eu, "us": us} {
 		s.grant("restart-rules.yaml")
 		s.operate(quick, true)
+		s.in(t, s.home).program("app-staging")
+		s.in(t, s.home).program("app-prod")
 		kubeconfig.Contexts[name] = kubeconfig.Contexts[kubeconfig.CurrentContext].DeepCopy()
 		kubeconfig.Contexts[name].Namespace = s.home
 	}
+	eu.runKubelet() // It serves all namespaces.
 	must(t, clientcmd.WriteToFile(*kubeconfig, filepath.Join(dir, ".kube/config")))
 	run := func(script string, wantStatus int, wantText string) {
 		t.Helper()

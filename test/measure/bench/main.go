@@ -90,8 +90,11 @@ func (s settings) run(ctx context.Context) error {
 		s.turns = 2
 		s.seconds = 1
 	}
-	if s.rounds < 1 || s.seconds <= 0 || s.keys < 1 || s.delay <= 0 || s.turns < 0 {
-		return errors.New("--rounds, --turns, --seconds, --delay and --keys must be above 0")
+	if s.rounds < 1 || s.seconds <= 0 || s.keys < 1 || s.delay <= 0 {
+		return errors.New("--rounds, --seconds, --delay and --keys must be above 0")
+	}
+	if s.turns < 0 || s.turns == 1 {
+		return errors.New("--turns must be at least 2, because one turn gives no margin of error")
 	}
 	if s.etcd == "" && (slices.Contains(s.only, failoverName) || slices.Contains(s.only, largeName)) {
 		return errors.New("failover and large compare with etcd; give its path with --etcd")

@@ -324,7 +324,7 @@ func (e *explainFixture) makeMistakes() {
 	// Ann gets her rights one by one.
 	e.expect(`kubectl config view --minify --flatten > ann
 		kubectl --kubeconfig ann config set-credentials ann --token "$(kubectl create token ann)"
-		kubectl --kubeconfig ann config set-context --current --user ann`, 0, "")
+		command kubectl --kubeconfig ann config set-context --current --user ann`, 0, "")
 	asAnn := explainWeb + " --kubeconfig ann --service-account $NS/ann"
 	e.expect(asAnn, 7, "needs a Role with get on deployments")
 	e.expect("kubectl create rolebinding view --clusterrole view --serviceaccount $NS:ann", 0, "")

@@ -21,12 +21,11 @@ import (
 // To repeat one history, add -run '/./seed17$'.
 func TestEnvironmentsRevertRandomCommits(t *testing.T) {
 	tier.Long(t)
-	const histories, batchSize, atOnce = 300, 150, 60
+	const histories, batchSize, atOnce = 300, 60, 12
 	harness.Program(t, "conclave")
 	for first := 0; first < histories; first += batchSize {
 		t.Run(fmt.Sprint("from", first), func(t *testing.T) {
-			// A busy export polls the API server five times a period, so a shorter one would cost most of the CPU.
-			s := fixtureWithKubelet(t, 10*time.Second)
+			s := fixtureWithKubelet(t, 2*time.Second)
 			var running sync.WaitGroup
 			slots := make(chan struct{}, atOnce)
 			for seed := first; seed < first+batchSize; seed++ {

@@ -103,8 +103,13 @@ func TestAChannelStaysForAnExportThatNoWatchReported(t *testing.T) {
 	s.await(s.set(s.pay, "app", "prefix: app/, data: {a: b}"), "Synced")
 	// The first deletion fills the controller's cache of exports.
 	s.remove(s.await(s.channel(s.pay, "retention: {whenDeleted: Delete}"), "Synced"))
-	channel := s.apply(s.pay, s.manifest("ConfigChannel", "live", "prefix: app/, retention: {whenDeleted: Delete}"))
-	s.await(channel, "Synced")
+	channel := s.await(s.channel(s.pay, "retention: {whenDeleted: Delete}"), "Synced")
+	// A new leader would delay the deletion too, and the event names only the first cause.
+	eventually(t, `incomplete: ""`, func() string {
+		page, err := s.store.Readers(t.Context(), s.pay, store.ReadersOptions{Prefix: "app/", Channel: "live"})
+		must(t, err)
+		return fmt.Sprintf("incomplete: %q", page.Incomplete)
+	})
 
 	s.proxy.hangsWatches.Store(true)
 	s.export(s.pay, "late", "source: {prefix: app/, channel: live}")

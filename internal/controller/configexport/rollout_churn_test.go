@@ -260,6 +260,18 @@ func TestADeletedExportSaysSo(t *testing.T) {
 		fmt.Sprint("the last report is ", s.verdict))
 }
 
+// Otherwise the rollout of a renamed ConfigMap would wait ten minutes for the old export.
+func TestExportReportsDeletionAfterLeaving(t *testing.T) {
+	s := newFixture(t, "Deployment", "")
+	key := client.ObjectKeyFromObject(s.export())
+	s.controller.readers.leave(t.Context(), key)
+	s.require(s.verdict.State == store.ReaderLeaving && !s.verdict.Facts.Deleted,
+		fmt.Sprint("after leaving, the last report is ", s.verdict))
+	s.controller.forget(t.Context(), nil, key)
+	s.require(s.verdict.State == store.ReaderLeaving && s.verdict.Facts.Deleted,
+		fmt.Sprint("after the deletion, the last report is ", s.verdict))
+}
+
 func TestSetupChangedAfterRejection(t *testing.T) {
 	restart := map[string]string{"kubectl.kubernetes.io/restartedAt": "now"}
 	for name, c := range map[string]struct {

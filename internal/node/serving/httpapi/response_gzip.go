@@ -12,7 +12,6 @@ const minGzipBytes = 1024
 
 var (
 	gzipEncoding          = []string{"gzip"}
-	varyEncoding          = []string{"Accept-Encoding"}
 	varyAcceptAndEncoding = []string{"Accept, Accept-Encoding"}
 )
 

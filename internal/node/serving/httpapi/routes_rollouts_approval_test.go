@@ -365,7 +365,8 @@ func (h *reviewHistory) release(name string) string {
 	if name == "" {
 		return "{}"
 	}
-	return h.ok("viewer", getOf("/v1/render/pay?prefix=app/&release="+name)).body
+	// A history may delete the last key, so a release may be empty.
+	return h.ok("viewer", getOf("/v1/render/pay?prefix=app/&release="+name, "Conclave-Optional: app/")).body
 }
 
 func (h *reviewHistory) approve(who string) {
@@ -425,7 +426,7 @@ func TestNoReaderGetsUnapprovedContentInRandomHistories(t *testing.T) {
 		for n := range 300 {
 			h.step(n)
 			for _, reader := range []string{"X-Plain: curl", "Conclave-Reader: first", "Conclave-Reader: second"} {
-				got := h.by("viewer", getOf(liveRender, reader))
+				got := h.by("viewer", getOf(liveRender, reader, "Conclave-Optional: app/"))
 				if (got.status == 200 && !h.approved[got.body]) || (got.status != 200 && len(h.approved) > 0) {
 					t.Fatalf("seed %d, step %d: %s got %d %s from %+v, want approved content",
 						seed, n, reader, got.status, got.body, h.channel())

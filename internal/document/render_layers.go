@@ -83,7 +83,7 @@ func (w *Workspace) renderNested(layers [][]namedPart, o RenderOptions, validato
 		if w.Schemas != nil {
 			validator.collectOverlaid(layers[:i], nested, overlaid)
 			for _, part := range converted {
-				// An overlay's own schema describes only that part, so it can't judge the merged value.
+				// An overlay's own schema describes only that part, so it can't validate the merged value.
 				if _, isOverlay := lookUp(root, part.name); !isOverlay {
 					overlaid[part.name] = part.Key
 				}

@@ -70,8 +70,8 @@ func (v *mergeValidator) warnOfViolation(key string, value any, schemaErr *Schem
 	*v.warnings = slices.Insert(*v.warnings, 0, warning)
 }
 
-// DescribeRendered describes a violation of a rendered value by its place, its keyword and a remedy. The text follows
-// the value's key. It quotes no value, and masks the field names that the schema doesn't mention.
+// DescribeRendered describes a violation of a rendered value by its field's path, its keyword and a remedy. The text
+// follows the value's key. It quotes no value, and masks the field names that the schema doesn't mention.
 func DescribeRendered(value any, violation Violation) string {
 	step, remedy := "merge", "correct the overlay, or set the field that it replaces to null"
 	if text, _ := jsonpointer.ValueAt(value, violation.InstancePointer).(string); yamlscalar.IsZeroPadded(text) {

@@ -56,8 +56,8 @@ func (p *prediction) retires(stored Stack, all []Stack) bool {
 	if slices.ContainsFunc(p.in.Stacks, isSibling) {
 		return true
 	}
-	// The input has none of the service's ConfigChannels. It retires the last ones, unless another channel stays, or
-	// the folder was only renamed.
+	// The input declares no ConfigChannel of the service. So it retires the service's last channels, unless another
+	// channel stays, or the folder was only renamed.
 	stays := func(other Stack) bool {
 		return isSibling(other) && p.store.runByOperator[other.Channel] && !p.lacksLastLayer(other)
 	}

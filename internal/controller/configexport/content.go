@@ -143,8 +143,8 @@ func readContent(ctx context.Context, s *configsync.Store, spec *v1.ConfigExport
 }
 
 // findAbsentLayers returns the layers of a source that have no key in the content's revision or release. A render of
-// some files counts only those, so it lists each layer that has none of them. As on a node, the layers that a release
-// records don't count.
+// named files counts only those files, so the function lists the keys of each layer that lacks them. Like a node, it
+// ignores the layers that a release records.
 func findAbsentLayers(
 	ctx context.Context, s *configsync.Store, source *v1.ExportSource, c content,
 ) (absent []string, _ error) {

@@ -57,7 +57,7 @@ func decideDelivery(o *observed, chosen contentChoice) delivery {
 	if o.targetIsSecret() || o.oldTargetRemains {
 		status.SecretName = o.export.Name
 	}
-	// After a downgrade, 0.13.0 would judge the content by what it has left in these fields.
+	// Clear these fields, or after a downgrade 0.13.0 would compare the content with their outdated values.
 	status.FilledOverlays, status.Sources = nil, nil
 	if o.podsMayRunCandidate() && o.objectDiffers(content.files) {
 		// The object is written before the status. If the operator died in between, the object has a candidate

@@ -21,8 +21,8 @@ var (
 	simpleString  = regexp.MustCompile(`^([A-Za-z]([\w./:@-]*\w)?|"[\w./:@ -]*")\s*$`)
 )
 
-// hasSameFields reports, without parsing, that two versions of a file have the same fields of the same kinds. It is
-// false if that can't be known without parsing.
+// hasSameFields reports, without parsing, that two versions of a file have the same fields of the same kinds. It
+// returns false if only parsing could compare the fields.
 func hasSameFields(a, b document.Part) bool {
 	if IsSamePart(a, b) {
 		return true

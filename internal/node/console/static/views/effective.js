@@ -91,7 +91,7 @@ async function readEnvironment(context) {
 
 /**
  * Returns the empty layers that a channel declares, which fail no reader of that channel. Any other empty layer may be
- * misspelled, so the page shows the render's error. If all are empty, the page says that instead.
+ * misspelled, so the page shows the render's error. If all layers are empty, it marks all as optional.
  * @param {Context} context @param {Stack} layers @param {string[]} emptyLayers
  */
 async function optionalLayers(context, layers, emptyLayers) {

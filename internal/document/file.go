@@ -1,6 +1,7 @@
 package document
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -133,7 +134,9 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 				Reason: fmt.Sprintf("has no fields to write as %s; omit the format, "+
 					"or end its name in .json, .yaml, .toml, .properties or .env", o.Format)}
 		}
-		if len(sources) > 1 {
+		// A tree also has plain values, such as base/MODE and prod/MODE, whose override loses nothing.
+		mayLoseLines := !f.inArchive || slices.ContainsFunc(sources[:len(sources)-1], hasSeveralLines)
+		if len(sources) > 1 && mayLoseLines {
 			f.warnings.add(last.Key, warnReplaces)
 		}
 		return f.storedResult(last)
@@ -177,6 +180,8 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 	body, err := f.mergeAndEncode(sources)
 	return newResult(body, o.Format, o.Explain, f.warnings), err
 }
+
+func hasSeveralLines(p Part) bool { return bytes.IndexByte(bytes.TrimSpace(p.Value), '\n') >= 0 }
 
 // hasOutputFormat reports whether a value in sourceFormat can be returned as it is to a reader that asks for the
 // format requested, which may be empty.

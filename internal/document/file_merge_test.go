@@ -177,6 +177,19 @@ func TestRenderTreeKeepsUnconditionalDocuments(t *testing.T) {
 	}
 }
 
+func TestRenderTreeWarnsOfReplacedLines(t *testing.T) {
+	for base, want := range map[string]int{"one": 0, "one\n": 0, "one\ntwo": 1} {
+		layers := []document.Layer{
+			{Prefix: "base/", Parts: []document.Part{{Key: "base/MODE", Value: []byte(base)}}},
+			{Prefix: "prod/", Parts: []document.Part{{Key: "prod/MODE", Value: []byte("own")}}},
+		}
+		got, err := new(document.Workspace).RenderTree(layers, fileOptions{})
+		if err != nil || len(got.Warnings) != want {
+			t.Errorf("RenderTree with the base %q warns %q, %v; want %d warnings", base, got.Warnings, err, want)
+		}
+	}
+}
+
 func TestRenderValidatesMergedValue(t *testing.T) {
 	schema, err := document.CompileSchema([]byte(`{"properties":{"rule":{"maxProperties":1}}}`))
 	if err != nil {

@@ -79,9 +79,9 @@ type ConfigExportList struct {
 
 // ConfigExportSpec selects up to 1 MiB of keys and their format.
 //
-// +kubebuilder:validation:XValidation:rule="!has(self.fallback) || !self.fallback || self.format != 'Files' || has(self.source.keys)",message="fallback needs the agent's format or keys; set format, such as JSON or Env, or source.keys"
+// +kubebuilder:validation:XValidation:rule="!has(self.fallback) || !self.fallback || !(self.format in ['Files', 'Tree']) || has(self.source.keys)",message="fallback needs the agent's format or keys; set format, such as JSON or Env, or source.keys"
 // +kubebuilder:validation:XValidation:rule="self.format != 'TOML' || has(self.source.keys)",message="format TOML needs source.keys; name the files to merge"
-// +kubebuilder:validation:XValidation:rule="!has(self.fileName) || !(self.format in ['Files', 'Env']) && !(has(self.fallback) && self.fallback)",message="fileName has no effect with Files, Env or fallback; remove it"
+// +kubebuilder:validation:XValidation:rule="!has(self.fileName) || !(self.format in ['Files', 'Tree', 'Env']) && !(has(self.fallback) && self.fallback)",message="fileName has no effect with Files, Tree, Env or fallback; remove it"
 // +kubebuilder:validation:XValidation:rule="!has(self.names) || self.format in ['Env', 'Dotenv', 'EnvFile']",message="names applies only to Env, Dotenv and EnvFile; remove it"
 // +kubebuilder:validation:XValidation:rule="!has(self.rollout) || has(self.source.channel)",message="rollout needs a channel; create a ConfigChannel, and name it in source.channel"
 // +kubebuilder:validation:XValidation:rule="!has(self.rollout) || has(self.restart) && self.restart.exists(w, w.kind != 'Rollout')",message="rollout needs pods to judge a change; name a Deployment, StatefulSet or DaemonSet in restart"
@@ -121,6 +121,13 @@ type ConfigExportSpec struct {
 	// +kubebuilder:validation:MaxItems=16
 	Restart []Workload `json:"restart,omitempty"`
 
+	// format Files makes one file per key, and Env one variable per key, for envFrom. Tree is like Files, but
+	// merges each file across the layers field by field. The others make one file, as conclave render does.
+	// With source.keys, Files is the same as Tree, and the others merge all the files.
+	// +optional
+	// +kubebuilder:default=Files
+	Format ExportFormat `json:"format,omitempty"`
+
 	ExportSettings `json:",inline"`
 }
 
@@ -130,13 +137,6 @@ type ExportSettings struct {
 	// After a change, delete the copy of the other kind.
 	// +optional
 	Target ExportTarget `json:"target,omitempty"`
-
-	// format Files makes one file per key, and Env one variable per key, for
-	// envFrom. The others make one file, as conclave render does. With source.keys,
-	// Files merges each file across the layers, and the others merge all the files.
-	// +optional
-	// +kubebuilder:default=Files
-	Format ExportFormat `json:"format,omitempty"`
 
 	// fileName names the one file. The default is config.json, config.yaml,
 	// config.toml, config.properties or config.env.
@@ -289,12 +289,13 @@ const (
 )
 
 // ExportFormat is the layout of an exported ConfigMap or Secret.
-// +kubebuilder:validation:Enum=Files;Env;JSON;YAML;Properties;Dotenv;EnvFile;TOML
+// +kubebuilder:validation:Enum=Files;Tree;Env;JSON;YAML;Properties;Dotenv;EnvFile;TOML
 type ExportFormat string
 
 // The formats of a ConfigExport.
 const (
 	ExportFiles      ExportFormat = "Files"
+	ExportTree       ExportFormat = "Tree"
 	ExportEnv        ExportFormat = "Env"
 	ExportJSON       ExportFormat = "JSON"
 	ExportYAML       ExportFormat = "YAML"

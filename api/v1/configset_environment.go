@@ -52,10 +52,10 @@ type EnvironmentChannel struct {
 
 // EnvironmentExport has the fields of a ConfigExport and its source that an environment may choose.
 //
-// +kubebuilder:validation:XValidation:rule="!has(self.fallback) || !self.fallback || self.format != 'Files' || has(self.keys)",message="fallback needs the agent's format or keys; set format, such as JSON or Env, or keys"
-// +kubebuilder:validation:XValidation:rule="self.format != 'TOML' || has(self.keys)",message="format TOML needs keys; name the files to merge"
-// +kubebuilder:validation:XValidation:rule="!has(self.fileName) || !(self.format in ['Files', 'Env']) && !(has(self.fallback) && self.fallback)",message="fileName has no effect with Files, Env or fallback; remove it"
-// +kubebuilder:validation:XValidation:rule="!has(self.names) || self.format in ['Env', 'Dotenv', 'EnvFile']",message="names applies only to Env, Dotenv and EnvFile; remove it"
+// +kubebuilder:validation:XValidation:rule="!has(self.fallback) || !self.fallback || has(self.keys) || has(self.format) && !(self.format in ['Files', 'Tree'])",message="fallback needs the agent's format or keys; set format, such as JSON or Env, or keys"
+// +kubebuilder:validation:XValidation:rule="!has(self.format) || self.format != 'TOML' || has(self.keys)",message="format TOML needs keys; name the files to merge"
+// +kubebuilder:validation:XValidation:rule="!has(self.fileName) || has(self.format) && !(self.format in ['Files', 'Tree', 'Env']) && !(has(self.fallback) && self.fallback)",message="fileName has no effect with Files, Tree, Env or fallback; remove it"
+// +kubebuilder:validation:XValidation:rule="!has(self.names) || has(self.format) && self.format in ['Env', 'Dotenv', 'EnvFile']",message="names applies only to Env, Dotenv and EnvFile; remove it"
 // +kubebuilder:validation:XValidation:rule="has(self.keys) || !has(self.profile) && !has(self.separator)",message="profile and separator apply only to files; name them in keys"
 type EnvironmentExport struct {
 	// name is the name of the ConfigExport and its ConfigMap or Secret. The default is CONFIGSET-ENVIRONMENT.
@@ -63,6 +63,11 @@ type EnvironmentExport struct {
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
 	Name string `json:"name,omitempty"`
+
+	// format is as in a ConfigExport. By default, each file keeps its name, and is merged across the layers
+	// field by field: that is Tree, or Files if keys is set.
+	// +optional
+	Format ExportFormat `json:"format,omitempty"`
 
 	SourceFiles    `json:",inline"`
 	ExportSettings `json:",inline"`

@@ -12,7 +12,6 @@ spec:
   - name: prod # gets a ConfigChannel, a ConfigExport and a ConfigMap, all named web-prod
     # This needs the chart value rbac.restartWorkloads=true.
     restart: [{kind: Deployment, name: web}]
-    export: {keys: [application.yaml]}
     channel:
       steps: ["1", "100%"]
       bake: 1m

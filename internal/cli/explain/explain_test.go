@@ -128,6 +128,15 @@ func TestExplainFormats(t *testing.T) {
 	}
 }
 
+func TestExplainTree(t *testing.T) {
+	f := newFixture(t)
+	f.write("first", "base/app.properties", "host=a\npool=8\n", "prod/app.properties", "pool=4\n")
+	f.write("second", "prod/app.properties", "pool=2\n")
+	f.deploy(`"format": "Tree", "source": {"prefix": "base/", "overlays": ["prod/"]}`,
+		map[string]string{"app.properties": "host=a\npool=2\n"})
+	f.expect("pod/web-1", "app.properties:pool = 2   (was 4; set by prod/app.properties", "!unknown")
+}
+
 func TestExplainUsesOfContainer(t *testing.T) {
 	f := newFixture(t)
 	data := map[string]string{"A": "1", "B": "2", "app.yaml": "pool: 8", "logo": "two\nlines"}

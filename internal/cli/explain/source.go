@@ -66,7 +66,7 @@ type fieldID struct{ entry, path string }
 // exportFormats maps spec.format to the format of the render.
 var exportFormats = map[string]document.Format{
 	"Env": document.Env, "JSON": document.JSON, "YAML": document.YAML, "TOML": document.TOML,
-	"Properties": document.Properties, "Dotenv": document.Dotenv, "EnvFile": document.EnvFile,
+	"Properties": document.Properties, "Dotenv": document.Dotenv, "EnvFile": document.EnvFile, "Tree": document.Tree,
 }
 
 // fileNames has the default name of the file for each format that makes one.

@@ -46,6 +46,7 @@ var documentFormats = map[v1.ExportFormat]struct {
 	fileName string
 }{
 	v1.ExportFiles:      {store.FormatTree, ""},
+	v1.ExportTree:       {store.FormatTree, ""},
 	v1.ExportTOML:       {store.FormatTOML, "config.toml"},
 	v1.ExportEnv:        {store.FormatEnv, ""},
 	v1.ExportJSON:       {store.FormatJSON, "config.json"},
@@ -93,7 +94,7 @@ func renderOptions(spec *v1.ConfigExportSpec) store.RenderOptions {
 		Separator:   spec.Source.Separator,
 		Channel:     spec.Source.Channel,
 	}
-	if spec.Fallback && spec.Format == v1.ExportFiles {
+	if spec.Fallback && options.Format == store.FormatTree {
 		options.Format = "" // The node then uses the first source file's format, as for an agent without --format.
 	}
 	return options
@@ -134,7 +135,7 @@ func readContent(ctx context.Context, s *configsync.Store, spec *v1.ConfigExport
 		c.files[v1.FallbackKey], err = encodeFallback(s, options, rendered)
 	case spec.Format == v1.ExportEnv:
 		c.files, err = variablesOf(rendered.Bytes)
-	case spec.Format == v1.ExportFiles:
+	case form.format == store.FormatTree:
 		c.files, err = filesOfTree(rendered.Bytes)
 	default:
 		c.files[cmp.Or(spec.FileName, form.fileName)] = string(rendered.Bytes)

@@ -125,7 +125,7 @@ func overriddenFileWarnings(layers []document.Layer) []string {
 		return nil
 	}
 	return []string{
-		"the keys " + configsync.QuoteSome(keys) + " override files, which may lose or reorder fields; name the files in source.keys",
+		"the keys " + configsync.QuoteSome(keys) + " override files, which may lose or reorder fields; set format Tree",
 	}
 }
 

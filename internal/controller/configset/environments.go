@@ -86,7 +86,12 @@ func (o *observed) desiredExport(e environments.Environment, entry *v1.Environme
 		Restart:        entry.Restart,
 		ExportSettings: chosen.ExportSettings,
 	}
-	spec.Format = cmp.Or(spec.Format, v1.ExportFiles)
+	// Without keys, Files would let an environment's properties, TOML or dotenv file replace the base's whole. With
+	// keys, both formats give the same content, and Files agrees with a hand-written export that the entry takes over.
+	spec.Format = cmp.Or(chosen.Format, v1.ExportTree)
+	if len(chosen.Keys) > 0 {
+		spec.Format = cmp.Or(chosen.Format, v1.ExportFiles)
+	}
 	spec.ReconcilePolicy = cmp.Or(spec.ReconcilePolicy, v1.ReconcileManaged)
 	// Neither Argo's Rollout nor an agent's fallback can try a change.
 	canTry := slices.ContainsFunc(spec.Restart, func(w v1.Workload) bool { return w.Kind != "Rollout" }) && !spec.Fallback

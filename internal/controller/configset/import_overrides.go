@@ -67,7 +67,7 @@ func documentsWith(key string, channel *v1.ConfigChannel, exports []v1.ConfigExp
 		spec := &exports[i].Spec
 		merged := file
 		merged.Profile = spec.Source.Profile
-		if spec.Format != v1.ExportFiles {
+		if spec.Format != v1.ExportFiles && spec.Format != v1.ExportTree {
 			merged.Keys = store.Keys(spec.Source.Keys...)
 		}
 		if slices.Contains(spec.Source.Keys, name) && !slices.Contains(all, merged) {

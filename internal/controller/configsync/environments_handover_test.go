@@ -101,6 +101,9 @@ func (s *fixture) takeOverAndGiveBack(flags string, prunes, setFirst bool) {
 		s.deliver("app", withEnvironments+", message: pruned")
 	}
 	s.equal("after the takeover", history(), want)
+	s.deliver("app", strings.ReplaceAll(withEnvironments, ", keys: [app.yaml]", ""))
+	s.equal("without the list of files", history(), want)
+	s.deliver("app", withEnvironments)
 
 	if setFirst {
 		s.set(s.pay, "app", keys)

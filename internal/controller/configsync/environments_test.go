@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -87,6 +88,43 @@ func TestEnvironmentsStopMistakes(t *testing.T) {
 	expectPods("the retirement", "MODE v2", "DB own\nMODE v1")
 	s.deliver("web", web("base/MODE: v2, prod/DB: new"))
 	expectPods("the return", "MODE v2", "DB new\nMODE v2")
+}
+
+// TestEnvironmentMergesEveryFile also has a hand-written export of the same channel, which keeps the bytes of 0.13.0.
+func TestEnvironmentMergesEveryFile(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
+	s.operate(quick, false)
+	const spec = `prefix: web/, environments: [{name: prod, export: {%s}}], data: {
+		base/app.properties: "host=local\npool=8\n", prod/app.properties: "host=prod\n",
+		base/app.toml: "host = \"local\"\npool = 8\n", prod/app.toml: "host = \"prod\"\n",
+		base/.env: "HOST=local\nPOOL=8\n", prod/.env: "HOST=prod\n",
+		base/app.yaml: "# kept\npool: 8\nhost: local\n", prod/app.yaml: "host: prod\n",
+		base/MODE: local, prod/MODE: prod, base/base.yaml: "a:   1", prod/prod.yaml: "b:   2"}`
+	expect := func(export *unstructured.Unstructured, want map[string]string) {
+		t.Helper()
+		s.equal("the data of "+export.GetName(), s.field(configMapOf(export), "data"), fmt.Sprint(want))
+	}
+	merged := map[string]string{
+		"app.properties": "host=prod\npool=8\n", "app.toml": "host = \"prod\"\npool = 8\n",
+		".env": "HOST=prod\nPOOL=8\n", "app.yaml": "# kept\npool: 8\nhost: prod\n",
+		"MODE": "prod", "base.yaml": "a:   1", "prod.yaml": "b:   2",
+	}
+	export := s.resource(v1.KindConfigExport, "web-prod")
+	s.deliver("web", fmt.Sprintf(spec, "target: ConfigMap"))
+	expect(export, merged)
+	s.equal("the export warns", strings.Contains(s.field(export, "status.conditions"), "Warning"), false)
+
+	s.deliver("web", fmt.Sprintf(spec, "keys: [app.toml]"))
+	expect(export, map[string]string{"app.toml": merged["app.toml"]})
+
+	replaced := map[string]string{
+		"app.properties": "host=prod\n", "app.toml": "host = \"prod\"\n", ".env": "HOST=prod\n",
+		"app.yaml": "host: prod\npool: 8\n", "MODE": "prod", "base.yaml": "a:   1", "prod.yaml": "b:   2",
+	}
+	expect(s.await(s.export(s.pay, "by-hand", "source: {channel: web-prod}"), "Synced", "set format Tree"), replaced)
+	s.deliver("web", fmt.Sprintf(spec, "format: Files"))
+	expect(export, replaced)
 }
 
 // TestEnvironmentsWithEverySource covers an environment without an export, and another whose first keys are imported.

@@ -383,3 +383,33 @@ func TestRolloutIgnoresOldGroupOfMovedExport(t *testing.T) {
 		}
 	}
 }
+
+// After an operator's restart, an edited export reports its new request without leaving the old one.
+func TestRolloutJudgesNewestRequestOfExport(t *testing.T) {
+	for _, c := range []struct {
+		kind, oldName, brokenLayers string
+		want                        config.RolloutState
+	}{
+		{"export", "web", "app/old/", config.RolloutCompleted},
+		{"export", "web", "app/new/", config.RolloutWithdrawn},
+		{"export", "other", "app/old/", config.RolloutWithdrawn},
+		{"agent", "web", "app/old/", config.RolloutWithdrawn}, // A program may read both documents.
+	} {
+		f := newFleet(config.StepOne, 100)
+		f.effects[c.brokenLayers] = rollout.Broken
+		report := func(name, layers string) {
+			f.now = f.now.Add(time.Second)
+			r := f.newReport(name, readertable.Accepted)
+			r.Request.Layers, r.Facts.Kind = layers, c.kind
+			f.deliver(r)
+		}
+		report(c.oldName, "app/old/")
+		for i := 0; i < 200 && f.running(); i++ {
+			report("web", "app/new/")
+			f.apply(f.decide())
+		}
+		if got := f.channel.Rollout.State; got != c.want {
+			t.Errorf("%+v: the rollout is %v and waits for %q, want %v", c, got, f.progress.Waiting, c.want)
+		}
+	}
+}

@@ -63,9 +63,9 @@ func (s *Source) fieldType(key, usual string) string {
 }
 
 // FormMistake is textfile.FormMistake for a value that a key would get with a media type.
-func FormMistake(key, mediaType, sentType string, value []byte) string {
+func FormMistake(key, mediaType, sentType, userAgent string, value []byte) string {
 	format := document.FileFormat(document.Part{Key: key, MediaType: mediaType, Value: value})
-	return textfile.FormMistake(key, string(format), sentType, value)
+	return textfile.FormMistake(key, string(format), sentType, userAgent, value)
 }
 
 // mediaTypes maps keys to the media types that GuessType would get wrong.

@@ -97,7 +97,8 @@ func (a *Adapter) put(ctx context.Context, q *request, header http.Header, value
 		return err
 	}
 	// A node sees only the key's media type, so it can't detect that the value came as a form.
-	if mistake := exchange.FormMistake(q.key, o.Type, header.Get("Content-Type"), value); mistake != "" && !o.DryRun {
+	mistake := exchange.FormMistake(q.key, o.Type, header.Get("Content-Type"), header.Get("User-Agent"), value)
+	if mistake != "" && !o.DryRun {
 		if header.Get("Conclave-Force") != "true" {
 			return invalid("%s: %s. %s", remedy.KeyLabel(q.key), mistake, adapterRemedies[client.CodeHarmful])
 		}

@@ -70,16 +70,20 @@ func LooksJoined(name, format, mediaType string, value []byte) bool {
 	return joinedComment.Match(line) || hasJoinedAssignments(string(line), isFromCurl)
 }
 
-// FormMistake says how a form's body, as curl sends by default, has corrupted a file. It returns "" for any other
-// value. sentType is the Content-Type of the upload, and format is as for LooksJoined.
-func FormMistake(name, format, sentType string, value []byte) string {
+// IsCurl reports whether a User-Agent is curl's. curl -d joins the lines of a file whatever the Content-Type, while
+// other clients send a line only if their user wrote it.
+func IsCurl(userAgent string) bool { return strings.HasPrefix(userAgent, "curl/") }
+
+// FormMistake says how curl -F or curl -d has corrupted a file. It returns "" for any other value. sentType and
+// userAgent are headers of the upload, and format is as for LooksJoined.
+func FormMistake(name, format, sentType, userAgent string, value []byte) string {
 	switch {
 	case strings.HasPrefix(sentType, "multipart/form-data") && path.Ext(name) != "":
 		return "the body is a form, as curl -F sends it, so readers would get the file inside a wrapper; " +
 			"upload it with curl -T FILE and its Content-Type"
-	case sentType == FormType && LooksJoined(name, format, sentType, value):
+	case (sentType == FormType || IsCurl(userAgent)) && LooksJoined(name, format, sentType, value):
 		return "the file has lost its line breaks, as with curl -d @FILE, so readers would get one line; " +
-			"upload it with curl -T FILE, and send its Content-Type"
+			"upload it with curl -T FILE and its Content-Type, or end it with a line break if it is meant to be one line"
 	}
 	return ""
 }

@@ -137,6 +137,8 @@ func TestFileThatArrivesAsAFormNeedsForce(t *testing.T) {
 	a := startStore(t, 1).startAdapter()
 	a.expect("PUT pay/app.properties", "host=db", "200 true", form)
 	a.expect("PUT pay/app.properties", joined, "400 lost its line breaks", form)
+	a.expect("PUT pay/app.properties", "a=1b=2", "400 lost its line breaks", "Content-Type: text/plain",
+		"User-Agent: curl/8.14.1")
 	a.expect("PUT pay/app.properties", "--x\r\n", "400 curl -F", "Content-Type: multipart/form-data; boundary=x")
 	a.expect("GET pay/app.properties?raw", "", "200 host=db")
 	a.expect("PUT pay/app.properties", joined, "200 true", form, "Conclave-Force: true")

@@ -73,6 +73,7 @@ func newGateRequest(row *route, w http.ResponseWriter, r *http.Request, to targe
 
 	if r.Method == http.MethodPut {
 		request.Lint.PutType = r.Header.Get("Content-Type")
+		request.Lint.PutUserAgent = r.UserAgent()
 	}
 	var err error
 	if request.Reason, err = readReason(r.Header); err != nil {

@@ -29,6 +29,8 @@ func withHeader(q request, line string) request {
 
 func forced(q request) request { return withHeader(q, "Conclave-Force: true") }
 
+func byCurl(q request) request { return withHeader(q, "User-Agent: curl/8.14.1") }
+
 // changeOf returns a transaction of some lines "KEY VALUE". A line without a value deletes its key.
 func changeOf(lines ...string) request {
 	var operations []string
@@ -170,6 +172,10 @@ func TestWriteRefusesHarm(t *testing.T) {
 			deleteOf("/v1/kv/pay/base/app.yaml"), "schema prod/app.yaml", "doesn't exist"},
 		{"curl -F", nil, upload("a.json", "multipart/form-data; boundary=x", "--x\r\n"), "form a.json", "curl -T"},
 		{"curl -d", nil, upload("a.properties", textfile.FormType, "host=dbport=5432"), "form a.properties", "curl -T"},
+		{"curl -d with a type", nil, byCurl(upload("prod/app.yaml", "application/yaml", "# proddb: {host: a}")),
+			"form prod/app.yaml", "curl -T"},
+		{"such a certificate", setup(changeOf("ca.pem -----BEGIN A-----\nYQ\n-----END A-----\n")),
+			byCurl(upload("ca.pem", "text/plain", "-----BEGIN A-----YQ-----END A-----")), "form ca.pem", "curl -T"},
 		{"a list over fields", nil, changeOf("prod/app.yaml [a]"), "merge prod/app.yaml", "only one is an object"},
 		{"a new overlay that fails", nil, changeOf("dev/app.yaml failed"), "merge dev/app.yaml", `"base/app.yaml"`},
 		{"an overlay that only other parsers read", nil, changeOf("prod/app.yaml <<: !include a"), "merge prod/app.yaml",
@@ -223,6 +229,11 @@ func TestWritePassesWithoutNewHarm(t *testing.T) {
 		{name: "an empty object", setup: setup(changeOf(`a.json {"a": 1}`)), change: changeOf("a.json {}")},
 		{name: "one line by curl -d", change: upload("prod/app.yaml", textfile.FormType, "debug: true")},
 		{name: "one line with its type", change: upload("a.properties", "text/plain", "host=dbport=5432")},
+		{name: "one line by curl with its type", setup: setup(changeOf("a.yaml a: 1\nb: 2\n")),
+			change: byCurl(upload("a.yaml", "application/yaml", "db: {a: 1, b: 2}"))},
+		{name: "a line break from curl", change: byCurl(upload("prod/app.yaml", "application/yaml", "# see: base\n"))},
+		{name: "a new file of one line by curl", change: byCurl(upload("a.conf", "text/plain", "listen 80;"))},
+		{name: "a comment from another client", change: upload("prod/app.yaml", "application/yaml", "# see: base")},
 		{name: "a value and a parent", change: changeOf("db x", "db/host y")},
 		{name: "null", change: changeOf("prod/app.yaml db: null")},
 		{name: "a bare scalar", change: changeOf("prod/app.yaml db:\n  host:")},

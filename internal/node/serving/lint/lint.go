@@ -52,6 +52,8 @@ type Caller interface {
 type Options struct {
 	// PutType is the Content-Type of a PUT. The key may be stored with another type.
 	PutType string
+	// PutUserAgent is the User-Agent of a PUT.
+	PutUserAgent string
 	// WantsFieldWarnings is set if the response to a write or a dry run should include field warnings. WantsSkipped
 	// also asks for a warning whenever the field check is incomplete.
 	WantsFieldWarnings, WantsSkipped bool

@@ -136,7 +136,7 @@ func (c Check) probableMistakes(w writtenValue) (mistakes []string) {
 	if format == "" && w.MediaType == textfile.FormType {
 		looksJoined = looksJoined || textfile.LooksJoinedInAnyFormat(w.Value)
 	}
-	if looksJoined || c.joinsLines(w.old, w.Part) {
+	if looksJoined || (c.PutType == textfile.FormType && c.replacesLines(w.old, w.Part)) {
 		mistakes = append(mistakes, textfile.JoinedWarning)
 	}
 	if mistake := c.wrappedValueMistake(w); mistake != "" {
@@ -172,10 +172,10 @@ func lostTypeMistake(verb, mediaType string) string {
 		verb, lost.MediaType(), strings.ToUpper(string(lost)))
 }
 
-// joinsLines reports whether curl -d replaces several lines with one, in any format but JSON. It returns false if the
-// caller may not read the key.
-func (c Check) joinsLines(old *config.Entry, value document.Part) bool {
-	if old == nil || c.PutType != textfile.FormType || textfile.HasLineBreak(value.Value) {
+// replacesLines reports whether a value replaces several lines with one, in any format but JSON. It returns false if
+// the caller may not read the key.
+func (c Check) replacesLines(old *config.Entry, value document.Part) bool {
+	if old == nil || textfile.HasLineBreak(value.Value) {
 		return false
 	}
 	if isBlank(value.Value) || json.Valid(value.Value) {

@@ -49,7 +49,11 @@ func (c Check) formMistake(file document.Part) string {
 	if c.PutType == "" {
 		return ""
 	}
-	return textfile.FormMistake(file.Key, string(document.FileFormat(file)), c.PutType, file.Value)
+	sentType := c.PutType
+	if textfile.IsCurl(c.PutUserAgent) && c.replacesLines(c.View.Get(c.Namespace, file.Key), file) {
+		sentType = textfile.FormType // The stored lines are as strong a sign of curl -d as its default type is.
+	}
+	return textfile.FormMistake(file.Key, string(document.FileFormat(file)), sentType, c.PutUserAgent, file.Value)
 }
 
 // Write finds the harms of the branch of a transaction that would run. isForced shortens the wait for a slot, because

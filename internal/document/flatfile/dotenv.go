@@ -169,10 +169,13 @@ func cutQuoted(text string) (raw, rest string, err error) {
 		case text[i] == quote:
 			tail, rest, _ := strings.Cut(text[i+1:], "\n")
 			tail = strings.TrimSpace(tail)
-			if tail != "" && tail[0] != '#' {
-				return "", "", ErrUnbalanced
+			switch {
+			case tail == "" || tail[0] == '#':
+				return text[1:i], rest, nil
+			case text[i-1] == '=' && strings.Contains(text[:i], "\n"): // This quote opens a later variable's value.
+				return "", "", ErrUnclosed
 			}
-			return text[1:i], rest, nil
+			return "", "", ErrUnbalanced
 		}
 	}
 	return "", "", ErrUnclosed

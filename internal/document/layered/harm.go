@@ -152,7 +152,7 @@ func (f *HarmFinder) CheckFile(stored *document.Part, file document.Part) {
 		return
 	}
 	format := document.FileFormat(file)
-	isNew := level > f.toleratedLevel(stored, file)
+	isNew := level > f.toleratedLevel(stored, file, mistake)
 	if !isNew && level == lenientParsers {
 		return
 	}
@@ -166,12 +166,16 @@ func (f *HarmFinder) CheckFile(stored *document.Part, file document.Part) {
 	f.markBroken(file.Key, isNew && level > lenientParsers)
 }
 
-// toleratedLevel returns how unreadable a file may be. That is the level of the stored file, if there is one.
-func (f *HarmFinder) toleratedLevel(stored *document.Part, file document.Part) readability {
+// toleratedLevel returns how unreadable a file with a mistake may be. That is the level of the stored file, if there is
+// one.
+func (f *HarmFinder) toleratedLevel(
+	stored *document.Part, file document.Part, mistake *document.DecodeError,
+) readability {
 	format := document.FileFormat(file)
-	// Each program has its own dialect of properties and dotenv, but no dialect explains a missing byte order mark.
+	// Each program has its own dialect of properties and dotenv, but no dialect explains a missing byte order mark. A
+	// quote that never closes suits only readers that keep quotes as text, and is far more often a slip.
 	mayBeDialect := format != document.JSON && format != document.YAML && format != document.TOML &&
-		!document.LacksMark(file)
+		!document.LacksMark(file) && !mistake.IsUnclosed
 	switch {
 	case mayBeDialect && (stored == nil || document.IsEmptyFile(*stored) || document.FileFormat(*stored) != format):
 		return noParser

@@ -40,6 +40,8 @@ type DecodeError struct {
 	IsLimit bool
 	// IsOnlyRepeat is set if a file's only mistake is a name that appears twice. Many programs take its last value.
 	IsOnlyRepeat bool
+	// IsUnclosed is set if a dotenv file's value lacks its closing quote.
+	IsUnclosed bool
 }
 
 func (e *DecodeError) Error() string {

@@ -58,7 +58,9 @@ func (f *Forest) Parse(w docmodel.Runner, source *docmodel.Part, splitsAt SplitR
 	if invalid, ok := errors.AsType[*textfile.Error](err); ok {
 		err = docmodel.BadLine(invalid.Line, "%s", invalid.Cause)
 	} else if syntax, ok := errors.AsType[*flatfile.Error](err); ok {
-		err = docmodel.BadLine(syntax.Line, "%v", syntax.Cause)
+		err = &docmodel.DecodeError{
+			Line: syntax.Line, Reason: syntax.Cause.Error(), IsUnclosed: errors.Is(syntax.Cause, flatfile.ErrUnclosed),
+		}
 	}
 	return err
 }

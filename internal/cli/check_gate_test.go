@@ -183,6 +183,17 @@ func TestGateFailsIfALayerLosesAllKeys(t *testing.T) {
 	}
 }
 
+func TestGateLetsALayerMoveIntoTheBase(t *testing.T) {
+	g := newGate(t)
+	g.want("rollout start shop prod", "", exitOK, "")
+	g.check(os.RemoveAll("config/prod"))
+	g.saveConfig(map[string]string{"base/app.yaml": strings.Replace(gateBase, "localhost", "db.prod", 1)})
+	g.wantGate(exitOK, "valid")
+	g.want("import"+gateFlags, "", exitOK, "1 deleted")
+	g.want("rollout start shop prod --now", "", exitOK, "")
+	g.want("render shop --channel prod --key app.yaml", "", exitOK, "db.prod")
+}
+
 func TestCheckPredictsDeletions(t *testing.T) {
 	g := newGate(t)
 	g.check(os.Remove("config/prod/app.yaml"))

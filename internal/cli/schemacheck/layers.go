@@ -85,7 +85,7 @@ func (p *prediction) addsFolderNextTo(layer string) bool {
 }
 
 // checkLayers checks the layers of each reader that the input declares or changes.
-func (p *prediction) checkLayers(storedChannels []Stack) {
+func (p *prediction) checkLayers(storedChannels []Stack, documents []layered.Document) {
 	for _, stack := range p.in.Stacks {
 		before := stack.Layers // An export has no first release, so its overlays may be empty.
 		if stack.Channel != "" {
@@ -96,7 +96,7 @@ func (p *prediction) checkLayers(storedChannels []Stack) {
 				stack.Reader, before, stack.Layers)
 		}
 		if !slices.Contains(p.in.Environments, stack.Channel) {
-			p.checkStack(stack, before)
+			p.checkStack(stack, before, documents)
 		}
 	}
 	for _, stack := range storedChannels {
@@ -104,14 +104,21 @@ func (p *prediction) checkLayers(storedChannels []Stack) {
 		isChanged := slices.ContainsFunc(stack.Layers, layered.SortedKeys(p.Deleted).HasUnder) ||
 			slices.ContainsFunc(p.in.Files, func(f File) bool { return stack.LayerIndex(f.Key) >= 0 })
 		if isChanged && !isRedeclared {
-			p.checkStack(stack, stack.Layers)
+			p.checkStack(stack, stack.Layers, documents)
 		}
 	}
 }
 
 // checkStack compares a reader's layers with those that it had.
-func (p *prediction) checkStack(stack Stack, layersBefore []string) {
-	p.finder.CheckLayers(p.release(layersBefore, p.store.keys), p.release(stack.Layers, p.keysWithKept))
+func (p *prediction) checkStack(stack Stack, layersBefore []string, documents []layered.Document) {
+	var merges []layered.Merge
+	for _, doc := range documents {
+		// Without a channel, an empty layer fails the render, even if the values would stay the same.
+		if stack.Channel != "" && len(p.Deleted) > 0 && slices.Equal(doc.Stack.Layers, stack.Layers) {
+			merges = append(merges, p.mergeOf(doc))
+		}
+	}
+	p.finder.CheckLayers(p.release(layersBefore, p.store.keys), p.release(stack.Layers, p.keysWithKept), merges)
 	p.collect(func(harm layered.Harm) (cause, message string) { return harm.Key, stack.Reader + ": " + harm.String() })
 }
 

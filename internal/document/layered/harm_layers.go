@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/document"
@@ -34,8 +35,9 @@ func (r Release) firstFile(prefix string) []document.Part {
 	return nil
 }
 
-// CheckLayers applies the rules for a layer without keys, and for a base that overrides an environment.
-func (f *HarmFinder) CheckLayers(before, after Release) {
+// CheckLayers applies the rules for a layer without keys, and for a base that overrides an environment. merges
+// has the changed files. A layer may lose all its keys if they show that readers get the same values without them.
+func (f *HarmFinder) CheckLayers(before, after Release, merges []Merge) {
 	for _, layer := range after.Layers {
 		if after.firstFile(layer) != nil {
 			continue
@@ -46,6 +48,9 @@ func (f *HarmFinder) CheckLayers(before, after Release) {
 			harm.Sources = before.firstFile(layer)
 		}
 		if harm.Sources != nil {
+			if slices.Equal(before.Layers, after.Layers) && f.isRedundant(layer, before, merges) {
+				continue
+			}
 			harm.Text = "would lose all its keys"
 		}
 		harm.Text += ", so readers would get only the values of the other layers; look for a misspelled or renamed folder. " +
@@ -58,4 +63,42 @@ func (f *HarmFinder) CheckLayers(before, after Release) {
 			Text: fmt.Sprintf("is last, so readers would get its values instead of those of %q; name the base first", layer),
 		}, overriddenByBase(before.Layers) == "")
 	}
+}
+
+// isRedundant reports whether readers lose nothing with the keys of a layer, as after its values moved into the base.
+// That holds if putting any of those keys back would change no merged value.
+func (f *HarmFinder) isRedundant(layer string, before Release, merges []Merge) bool {
+	remaining := map[string][]document.Part{}
+	lost := map[string]document.Part{}
+	for _, m := range merges {
+		for _, source := range m.Before {
+			if strings.HasPrefix(source.Key, layer) {
+				lost[source.Key], remaining[source.Key] = source, m.After
+			}
+		}
+	}
+	stack, comparedBytes := Stack{Layers: before.Layers}, 0
+	for file := range before.Files(layer) {
+		after := remaining[file.Key]
+		restored := append(slices.Clone(after), lost[file.Key])
+		slices.SortFunc(restored, func(a, b document.Part) int { return stack.LayerIndex(a.Key) - stack.LayerIndex(b.Key) })
+		comparedBytes += sizeOf(restored) + sizeOf(after)
+		m := Merge{Before: restored, After: after, Layers: before.Layers}
+		// A comparison sees only the default profile, so it would miss the values of another.
+		if len(after) == 0 || comparedBytes > maxComparedBytes || m.profileFor(restored) != "" || !f.keepsValue(m) {
+			return false
+		}
+	}
+	return true
+}
+
+// maxComparedBytes limits the sources that a rule merges only to compare their values. A retry would repeat that work,
+// so it must fit into the time of one request.
+const maxComparedBytes = 2 << 20
+
+func sizeOf(sources []document.Part) (size int) {
+	for _, source := range sources {
+		size += len(source.Value)
+	}
+	return size
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 
+// hostIntoBase moves prod's only override into the base, and changes another field.
+var hostIntoBase = changeOf("base/app.yaml db: {host: db.prod, pool: 9}", "prod/app.yaml")
+
 func TestStartRefusesHarm(t *testing.T) {
 	checkHarmCases(t, setup(twoLayers), []harmCase{
 		{"a misspelled layer", setup(prodWithLayers(`"base/","prdo/"`)), startProd, "empty_layer prdo/", "has no keys"},
@@ -18,6 +21,14 @@ func TestStartRefusesHarm(t *testing.T) {
 	checkHarmCases(t, releasedProd, []harmCase{
 		{"a renamed folder", setup(changeOf("prod/app.yaml", "production/app.yaml a: 1")), startProdNow,
 			"empty_layer prod/", "would lose all its keys"},
+		{"a lost overlay", setup(changeOf("prod/app.yaml")), startProd, "empty_layer prod/", "would lose all its keys"},
+		{"a lost base", setup(changeOf("base/app.yaml")), startProd, "empty_layer base/", "would lose all its keys"},
+		{"a lost file beside one that moved", setup(changeOf("prod/b.yaml a: 1"), startProdNow, hostIntoBase,
+			changeOf("prod/b.yaml")), startProd, "empty_layer prod/", ""},
+		{"a lost deletion", setup(changeOf("prod/app.yaml db: null"), startProdNow, changeOf("prod/app.yaml")), startProd,
+			"empty_layer prod/", ""},
+		{"a lost profile", setup(changeOf("prod/app.yaml {}\n---\nspring.config.activate.on-profile: eu\ndb: {host: a}"),
+			startProdNow, changeOf("prod/app.yaml")), startProd, "empty_layer prod/", ""},
 		{"a forced write", setup(forced(changeOf("prod/app.yaml db:"))), startProd, "lost_section prod/app.yaml", "/db"},
 		{"a rename in the base", setup(changeOf("base/app.yaml", "base/app.yml db: {pool: 9}")), startProd,
 			"renamed base/app.yml", `replaces "base/app.yaml"`},
@@ -55,6 +66,11 @@ func TestStartPassesWithoutNewHarm(t *testing.T) {
 	})
 	copies := changeOf("base/shop.yaml "+baseFile, "prod/shop.yaml db: {host: db.prod}")
 	checkHarmCases(t, releasedProd, []harmCase{
+		{name: "an overlay that moved into the base", setup: setup(hostIntoBase), change: startProd},
+		{name: "a base that moved into the overlay",
+			setup: setup(changeOf("base/app.yaml", "prod/app.yaml db: {host: db.prod, pool: 8}")), change: startProd},
+		{name: "a plain value that moved into the base", setup: setup(changeOf("prod/log debug"), startProdNow,
+			hostIntoBase, changeOf("prod/log", "base/log debug")), change: startProd},
 		{name: "a second try", setup: setup(badPool, startProd, failProd), change: startProd},
 		{name: "a fix after a withdrawal", setup: setup(badPool, startProd, failProd, changeOf("base/fix a")),
 			change: startProd},

@@ -160,12 +160,12 @@ func (h *harmSearch) checkRelease(
 		return
 	}
 	stable := releaseSnapshot(view, next.namespace, channel.Stable.Name, channel)
-	h.CheckLayers(stable.release(), next.release())
 	var merges []layered.Merge
 	for _, name := range changedNames(view, channel, diff, stable, next) {
 		m := layered.Merge{Before: stable.namesakes(name), After: next.namesakes(name), Layers: next.layers}
 		merges = append(merges, m)
 	}
+	h.CheckLayers(stable.release(), next.release(), merges)
 	// Force overrides no schema. So the merges with one come first, and a forced start needn't wait for the others.
 	var withSchema, others []layered.Merge
 	for _, m := range slices.Concat(merges, h.check.pairsOf(stable, next)) {

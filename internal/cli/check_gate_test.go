@@ -194,6 +194,18 @@ func TestGateLetsALayerMoveIntoTheBase(t *testing.T) {
 	g.want("render shop --channel prod --key app.yaml", "", exitOK, "db.prod")
 }
 
+func TestGateFailsForASplitOfOnlyTheBase(t *testing.T) {
+	g := newEnvironments(t, map[string]string{
+		"base/app.yaml": gateBase, "staging/app.yaml": "name: a", "prod/app.yaml": gateProd, "test/app.yaml": gateProd,
+	})
+	g.saveConfig(map[string]string{"base/app.yaml": "name: shop\n", "base/db.yaml": "db: {host: localhost, pool: 8}\n"})
+	for _, layer := range []string{"prod", "test"} { // Only prod has a channel.
+		g.wantGate(exitUsage, "config/"+layer+"/app.yaml, line 2: the field /db/host has moved")
+		g.saveConfig(map[string]string{layer + "/app.yaml": "name: b", layer + "/db.yaml": gateProd})
+	}
+	g.wantGate(exitOK, "valid")
+}
+
 func TestCheckPredictsDeletions(t *testing.T) {
 	g := newGate(t)
 	g.check(os.Remove("config/prod/app.yaml"))

@@ -132,21 +132,25 @@ func (p *prediction) release(layers []string, keys layered.SortedKeys) layered.R
 	}}
 }
 
-// baseOnlyDocuments returns the new and the deleted files of each assumed base that loses a source of a merge or a
-// pair. merges lacks them, because no overlay has their names. But they may be a rename.
+// baseOnlyDocuments returns the new and the deleted files of each base in which a source of a merge or a pair is
+// deleted or modified. merges lacks them, because no overlay has their names. But they may be a rename or a split.
 func (p *prediction) baseOnlyDocuments(merges, storedPairs []layered.Document) (documents []layered.Document) {
 	isVisited := map[string]bool{}
 	for _, doc := range slices.Concat(merges, storedPairs) {
-		stack := doc.Stack
-		if !stack.IsAssumed || !p.prunes(doc.Candidates[0]) || isVisited[stack.Layers[1]] {
+		stack, base := doc.Stack, doc.Candidates[0]
+		id := strings.Join(stack.Layers, "\n")
+		isModified := p.files[base] != nil && p.store.entries[base] != nil && !p.isUnchanged(base)
+		isInMerges := !stack.IsAssumed && len(p.Deleted) > 0 // See mayCauseLoss.
+		if isInMerges || isVisited[id] || (!isModified && !p.prunes(base)) {
 			continue
 		}
-		isVisited[stack.Layers[1]] = true
+		isVisited[id] = true
 		stored, after := layered.SortedKeys(p.store.keys), layered.SortedKeys(p.keysWithKept)
 		created := slices.DeleteFunc(slices.Clone(after.Under(stack.Layers[0])), stored.Has)
 		for _, key := range slices.Concat(layered.SortedKeys(p.Deleted).Under(stack.Layers[0]), created) {
 			baseOnly := stack.DocumentOf(key)
-			if overlay := baseOnly.Candidates[1]; !stored.Has(overlay) && !after.Has(overlay) {
+			overlays := baseOnly.Candidates[1:]
+			if !slices.ContainsFunc(overlays, stored.Has) && !slices.ContainsFunc(overlays, after.Has) {
 				documents = append(documents, baseOnly)
 			}
 		}

@@ -14,7 +14,8 @@ import (
 
 // A change is harmful if it makes worse what readers get. Each rule compares the state before the change with the state
 // after it, so a fault that exists already blocks nothing. This file has the rules for a single file, harm_merge.go
-// those for a merged file, harm_names.go those for the names of files, and harm_layers.go those for the layers.
+// those for a merged file, harm_names.go and harm_splits.go those for renamed and split files, and harm_layers.go
+// those for the layers.
 
 // Harm is one way in which a change makes worse what readers get. It quotes no value.
 type Harm struct {
@@ -67,6 +68,8 @@ type HarmFinder struct {
 	before, after document.Merger
 	// newFields has the fields of the new files that CheckRenames has parsed, by key.
 	newFields map[string]SortedKeys
+	// comparedBytes is the size of the sources that valuesOf was asked to merge.
+	comparedBytes int
 }
 
 // MaxHarms is the number of harms beyond which a HarmFinder records only violations of schemas, which can't be forced.

@@ -21,9 +21,10 @@ const maxComparedFiles = 100
 
 // CheckRenames applies the rule for a file that is renamed in only one layer. The change takes the file from that
 // layer, so that readers get other values. It also gives the layer a file that no other layer has, with one of the same
-// fields. A deletion passes, and so do a split and a rename in all layers.
+// fields. A deletion passes, and so do a split and a rename in all layers. It also applies checkSplits.
 func (f *HarmFinder) CheckRenames(after Release, merges []Merge) {
 	stack := Stack{Layers: after.Layers}
+	f.checkSplits(stack, merges)
 	f.newFields = map[string]SortedKeys{}
 	base := sync.OnceValue(func() baseIndex {
 		var keys []string

@@ -84,17 +84,28 @@ func (a *author) delete(t *Tree) string {
 	return "delete " + file
 }
 
-// split moves one field into a new file.
+// split moves one field into a new file. The overrides of a base's field move with it.
 func (a *author) split(t *Tree) string {
 	file := pick(a, t.paths())
 	rest := maps.Clone(t.files[file])
 	if len(rest) < 2 {
 		return ""
 	}
-	moved := pick(a, slices.Sorted(maps.Keys(rest)))
-	t.files[path.Dir(file)+"/"+a.next("f")+".yaml"] = fields{moved: rest[moved]}
-	delete(rest, moved)
-	t.files[file] = rest
+	moved, name := pick(a, slices.Sorted(maps.Keys(rest))), a.next("f")+".yaml"
+	for _, other := range t.paths() {
+		value, hasField := t.files[other][moved]
+		isOverlay := path.Dir(file) == base && path.Base(other) == path.Base(file)
+		if !hasField || (other != file && !isOverlay) {
+			continue
+		}
+		t.files[path.Dir(other)+"/"+name] = fields{moved: value}
+		rest = maps.Clone(t.files[other])
+		delete(rest, moved)
+		t.files[other] = rest
+		if len(rest) == 0 {
+			delete(t.files, other)
+		}
+	}
 	return "split " + file
 }
 

@@ -32,6 +32,7 @@ func TestStartRefusesHarm(t *testing.T) {
 		{"a forced write", setup(forced(changeOf("prod/app.yaml db:"))), startProd, "lost_section prod/app.yaml", "/db"},
 		{"a rename in the base", setup(changeOf("base/app.yaml", "base/app.yml db: {pool: 9}")), startProd,
 			"renamed base/app.yml", `replaces "base/app.yaml"`},
+		{"a split of only the base", setup(splitBase), startProd, "renamed prod/app.yaml", "move the override too"},
 		{"a rename in the overlay", setup(changeOf("prod/app.yaml", "prod/shop.yaml db: {host: db.prod}")), startProd,
 			"renamed prod/shop.yaml", `replaces "prod/app.yaml"`},
 		{"a rename into a pair", setup(changeOf("prod/app.yaml", "prod/app-prod.yaml db: {host: db.prod}")), startProd,

@@ -134,6 +134,9 @@ func setup(requests ...request) []request { return requests }
 
 var twoLayers = changeOf("base/app.yaml "+baseFile, "prod/app.yaml db: {host: db.prod}")
 
+// splitBase moves the section db of the base into a new file.
+var splitBase = changeOf("base/app.yaml mode: a", "base/db.yaml "+baseFile)
+
 func TestWriteRefusesHarm(t *testing.T) {
 	json8, schema := changeOf(`a.json {"pool": 8}`), baseSchema(poolSchema)
 	checkHarmCases(t, setup(twoLayers), []harmCase{
@@ -162,6 +165,7 @@ func TestWriteRefusesHarm(t *testing.T) {
 		{"an overlay in another format", nil, changeOf("prod/app.yaml", "prod/app.properties db.host=b"),
 			"renamed prod/app.properties", ""},
 		{"a renamed base", nil, changeOf("base/app.yaml", "base/app.yml "+baseFile), "renamed base/app.yml", ""},
+		{"a split of only the base", nil, splitBase, "renamed prod/app.yaml", `/db/host has moved from "base/app.yaml"`},
 		{"the renamed base of a pair", setup(changeOf("base/b.yaml a: 1", "prod/b-prod.yaml a: 2")),
 			changeOf("base/b.yaml", "base/c.yaml a: 1"), "renamed base/c.yaml", `replaces "base/b.yaml"`},
 		{"a misspelled pair", setup(changeOf("prod/app-prod.yaml a: 1")),
@@ -251,6 +255,19 @@ func TestWritePassesWithoutNewHarm(t *testing.T) {
 			change: changeOf("base/app.yaml", "base/app.yml "+baseFile)},
 		{name: "a rename in all layers", change: changeOf("base/app.yaml", "prod/app.yaml",
 			"base/b.yaml "+baseFile, "prod/b.yaml db: {host: db.prod}")},
+		{name: "a split in all layers", change: changeOf("base/app.yaml mode: a", "base/db.yaml "+baseFile,
+			"prod/app.yaml mode: b", "prod/db.yaml db: {host: db.prod}")},
+		{name: "a split after a copy of the override", setup: setup(changeOf("prod/db.yaml db: {host: db.prod}")),
+			change: splitBase},
+		{name: "a split of fields without an override",
+			change: changeOf("base/app.yaml db: {host: localhost}", "base/db.yaml db: {pool: 8}")},
+		{name: "a split beside a needless override", setup: setup(changeOf("prod/app.yaml db: {pool: 8}")),
+			change: splitBase},
+		{name: "a split beside a pair", setup: setup(changeOf("prod/app.yaml", "prod/app-prod.yaml db: {host: a}")),
+			change: splitBase},
+		{name: "a copy of a section", change: changeOf("base/app.yaml db: {host: localhost}", "base/db.yaml "+baseFile)},
+		{name: "a new file with a field of the same name",
+			change: changeOf("base/app.yaml mode: a", "base/reports.yaml db: {host: reports}")},
 		{name: "a renamed pair", setup: setup(changeOf("prod/app-prod.yaml a: 1")),
 			change: changeOf("prod/app-prod.yaml", "prod/app-prod.yml a: 1")},
 		{name: "a pair renamed in all layers", setup: setup(changeOf("base/b.yaml a: 1", "prod/b-prod.yaml a: 2")),
@@ -344,6 +361,16 @@ func TestRefusalHidesSensitiveNamesAndValues(t *testing.T) {
 	const harm = "syntax secrets/a.yaml"
 	if a, b := got.wantHarms(t, harm), other.wantHarms(t, harm); a.Digest != b.Digest {
 		t.Errorf("the digests are %s and %s, want one that can't confirm a guess", a.Digest, b.Digest)
+	}
+}
+
+func TestRefusedSplitHidesSensitiveNames(t *testing.T) {
+	a := withSecrets(t)
+	a.app(changeOf("secrets/base/a.yaml hunter2: 1", "secrets/prod/a.yaml hunter2: 2"))
+	got := a.app(changeOf("secrets/base/a.yaml mode: a", "secrets/base/b.yaml hunter2: 1"))
+	got.wantHarms(t, "renamed secrets/prod/a.yaml")
+	if strings.Contains(got.content(), "hunter2") {
+		t.Errorf("the refusal is %s, want no name of a field", got.content())
 	}
 }
 

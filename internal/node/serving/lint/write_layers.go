@@ -124,10 +124,27 @@ func (w *write) isDeletedFile(key string) bool {
 	return w.values[key] == nil && layered.IsNamedFile(key) && w.stored(key) != nil && w.mayRead(key)
 }
 
-// mayRename reports whether the write both deletes a file and creates a key.
+// writesBaseFile reports whether the write gives a value to a file of a base/ that the caller may read.
+func (w *write) writesBaseFile(key string) bool {
+	_, base := layered.AssumedBaseAround(key)
+	return base != "" && w.values[key] != nil && layered.IsNamedFile(key) && w.mayRead(key)
+}
+
+func (w *write) replacesBaseFile(key string) bool {
+	return w.writesBaseFile(key) && w.stored(key) != nil
+}
+
+// maySplit reports whether the write both replaces and creates a file of a base/.
+func (w *write) maySplit() bool {
+	createsBaseFile := func(key string) bool { return w.writesBaseFile(key) && w.stored(key) == nil }
+	return len(w.keys) > 1 && slices.ContainsFunc(w.keys, createsBaseFile) &&
+		slices.ContainsFunc(w.keys, w.replacesBaseFile)
+}
+
+// mayRename reports whether the write both deletes a file and creates a key, or may split a file.
 func (w *write) mayRename() bool {
 	isCreated := func(key string) bool { return w.values[key] != nil && w.stored(key) == nil }
-	return slices.ContainsFunc(w.keys, w.isDeletedFile) && slices.ContainsFunc(w.keys, isCreated)
+	return (slices.ContainsFunc(w.keys, w.isDeletedFile) && slices.ContainsFunc(w.keys, isCreated)) || w.maySplit()
 }
 
 // checkRenames applies the rule for renamed files to the layers without a channel, whose readers get each write at
@@ -151,11 +168,15 @@ func (w *write) checkRenames(ctx context.Context, h *harmSearch) {
 		isListed[folder] = true
 		return layered.MayPair([]string{layered.AssumedBaseOf(folder), folder}, keys.Under(folder))
 	}
-	for _, deleted := range w.keys {
-		if !w.isDeletedFile(deleted) {
-			continue
+	maySplit := w.maySplit()
+	for _, old := range w.keys {
+		var stacks []layered.Stack
+		if w.isDeletedFile(old) {
+			stacks = append(w.stacksOf(old), w.assumedOverlays(old, mayPair)...)
+		} else if maySplit && w.replacesBaseFile(old) {
+			stacks = w.assumedOverlaysOf(old)
 		}
-		for _, stack := range append(w.stacksOf(deleted), w.assumedOverlays(deleted, mayPair)...) {
+		for _, stack := range stacks {
 			if !stack.IsAssumed || isChecked[stack.Layers[1]] {
 				continue
 			}

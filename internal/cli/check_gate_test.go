@@ -206,6 +206,20 @@ func TestGateFailsForASplitOfOnlyTheBase(t *testing.T) {
 	g.wantGate(exitOK, "valid")
 }
 
+func TestCheckNamesTheSchemaThatARenamedFileLoses(t *testing.T) {
+	const warning = `the schema of prefix "app/base/app.yaml" would cover no key, and the new key "app/base/shop.yaml"`
+	g := newGate(t)
+	g.want("schema set shop app/base/app.yaml -", gateSchema, exitOK, "")
+	for _, layer := range []string{"base", "staging", "prod"} {
+		g.check(os.Rename("config/"+layer+"/app.yaml", "config/"+layer+"/shop.yaml"))
+	}
+	g.want("check"+gateFlags, "", exitOK, warning)
+	g.want("schema set shop app/base/shop.yaml -", gateSchema, exitOK, "")
+	if got := g.want("check"+gateFlags, "", exitOK, "valid").err; strings.Contains(got, "would cover no key") {
+		t.Errorf("with a schema for the new name, check printed %q, want no warning of the old schema", got)
+	}
+}
+
 func TestCheckPredictsDeletions(t *testing.T) {
 	g := newGate(t)
 	g.check(os.Remove("config/prod/app.yaml"))

@@ -44,6 +44,24 @@ func (p *prediction) checkSchemaCoverage(documents []layered.Document) {
 	}
 }
 
+// checkAbandonedSchemas catches a stored schema whose keys are all deleted while their folder gets a new file without a
+// schema, as when a file is renamed in all layers.
+func (p *prediction) checkAbandonedSchemas() {
+	for _, prefix := range p.Schemas {
+		deleted := layered.SortedKeys(p.Deleted).Under(prefix)
+		if len(deleted) == 0 || p.declared[prefix] != nil || layered.HasKeyUnder(p.keysWithKept, prefix) {
+			continue
+		}
+		for _, key := range layered.SortedKeys(p.keysAfter).Under(layered.FolderOf(prefix)) {
+			if !layered.SortedKeys(p.store.keys).Has(key) && layered.IsNamedFile(key) && !p.HasSchema(key) {
+				p.add(Advice, key, "the schema of prefix %q would cover no key, and the new key %q has none; if the file was renamed, attach the schema to its new name",
+					prefix, key)
+				break
+			}
+		}
+	}
+}
+
 // existsAfter reports whether a key is known to exist once the input is written.
 func (p *prediction) existsAfter(key string) bool {
 	_, exists := slices.BinarySearch(p.keysAfter, key)

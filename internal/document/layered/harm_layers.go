@@ -78,10 +78,11 @@ func (f *HarmFinder) isRedundant(layer string, before Release, merges []Merge) b
 		}
 	}
 	stack, comparedBytes := Stack{Layers: before.Layers}, 0
+	byLayer := func(a, b document.Part) int { return stack.LayerIndex(a.Key) - stack.LayerIndex(b.Key) }
 	for file := range before.Files(layer) {
 		after := remaining[file.Key]
 		restored := append(slices.Clone(after), lost[file.Key])
-		slices.SortFunc(restored, func(a, b document.Part) int { return stack.LayerIndex(a.Key) - stack.LayerIndex(b.Key) })
+		slices.SortFunc(restored, byLayer)
 		comparedBytes += sizeOf(restored) + sizeOf(after)
 		m := Merge{Before: restored, After: after, Layers: before.Layers}
 		// A comparison sees only the default profile, so it would miss the values of another.

@@ -100,9 +100,9 @@ func stem(key string) string { return strings.TrimSuffix(key, path.Ext(key)) }
 
 // keepsValue reports whether readers get the same fields and values after a change.
 func (f *HarmFinder) keepsValue(m Merge) bool {
-	before := MergedJSON(f.Workspace, m.Before, m.profileFor(m.Before))
-	after := MergedJSON(f.Workspace, m.After, m.profileFor(m.After))
-	return before != nil && reflect.DeepEqual(DecodeJSON(before), DecodeJSON(after))
+	before := DecodeJSON(MergedJSON(f.Workspace, m.Before, m.profileFor(m.Before)))
+	after := DecodeJSON(MergedJSON(f.Workspace, m.After, m.profileFor(m.After)))
+	return before != nil && reflect.DeepEqual(before, after)
 }
 
 // checkRename adds a harm for the first candidate that has a field or the content of a deleted file. Otherwise the

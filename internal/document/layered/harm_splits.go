@@ -56,7 +56,8 @@ func (f *HarmFinder) checkSplits(stack Stack, merges []Merge) {
 	var created []newBase
 	for _, m := range merges {
 		if hasBase(m.After) && !hasBase(m.Before) && len(created) < maxComparedFiles {
-			created = append(created, newBase{m.After[0], sync.OnceValue(func() fieldValues { return f.valuesOf(m.After) })})
+			values := sync.OnceValue(func() fieldValues { return f.valuesOf(m.After) })
+			created = append(created, newBase{m.After[0], values})
 		}
 	}
 	if len(created) == 0 {
@@ -91,12 +92,12 @@ func (f *HarmFinder) checkSplit(m Merge, created []newBase) {
 		}
 		fields, _ := Explain(f.Workspace, m.After, m.profileFor(m.After))
 		overlay := sourceOf(m.After, fields, field)
-		harm := Harm{Rule: remedy.RuleRenamed, Key: overlay.Key, Sources: append(slices.Clone(m.After), created[at].file)}
+		harm := Harm{Rule: remedy.RuleRenamed, Key: overlay.Key, Line: LineOf(f.Workspace, overlay, field)}
+		harm.Sources = append(slices.Clone(m.After), created[at].file)
 		name := "a field"
 		if !f.hidesAny(harm.Sources) {
 			harm.Field, name = field, fmt.Sprintf("the field %.200s", field)
 		}
-		harm.Line = LineOf(f.Workspace, overlay, field)
 		harm.Text = fmt.Sprintf("%s has moved from %q to %q, but its override stays here, so readers of the new file would get the base's value; "+
 			"move the override too", name, m.After[0].Key, created[at].file.Key)
 		f.Add(harm, true)

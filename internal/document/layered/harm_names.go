@@ -62,16 +62,14 @@ func (f *HarmFinder) CheckRenames(after Release, merges []Merge) {
 			}
 			switch {
 			case isPaired(old.Key):
-				// The framework finds any file that forms a pair.
-				isFound := func(file document.Part) bool { return isPaired(file.Key) }
+				// The framework finds any file that forms a pair, and the old name in another of its formats.
+				isFound := func(file document.Part) bool { return isPaired(file.Key) || differsInFormat(file, old) }
 				f.checkRename(old, slices.DeleteFunc(slices.Clone(candidates), isFound))
 			case slices.ContainsFunc(m.After, document.HasFields) && !f.keepsValue(m):
 				f.checkRename(old, candidates)
 			case stack.LayerIndex(old.Key) == 0 && leavesPairBehind(old.Key):
 				// The framework also finds the base in another of its formats.
-				isFound := func(file document.Part) bool {
-					return IsNamedFile(file.Key) && stem(file.Key) == stem(old.Key)
-				}
+				isFound := func(file document.Part) bool { return differsInFormat(file, old) }
 				f.checkRename(old, slices.DeleteFunc(slices.Clone(candidates), isFound))
 			}
 		}
@@ -94,6 +92,11 @@ func basesOfUnpairedOverlays(r Release, base baseIndex) map[string]bool {
 		}
 	}
 	return names
+}
+
+// differsInFormat reports whether a file has the key of an old one, except for the extension of a known format.
+func differsInFormat(file, old document.Part) bool {
+	return IsNamedFile(file.Key) && stem(file.Key) == stem(old.Key)
 }
 
 func stem(key string) string { return strings.TrimSuffix(key, path.Ext(key)) }
@@ -128,7 +131,7 @@ func (f *HarmFinder) checkRename(old document.Part, candidates []document.Part) 
 		f.Add(Harm{
 			Rule: remedy.RuleRenamed, Key: candidates[at].Key, Sources: []document.Part{old, candidates[at]},
 			Text: fmt.Sprintf("the file replaces %q, but other layers keep that name, so readers would no longer get them merged; "+
-				"rename it in all layers, or keep the old file with a comment", old.Key),
+				"rename it in all layers. If readers needn't get them merged, keep the old file with a comment", old.Key),
 		}, true)
 	}
 }

@@ -330,7 +330,8 @@ func TestGateLetsOtherFoldersLoseAllKeys(t *testing.T) {
 	g.check(os.RemoveAll("config/prod/old"))
 	g.wantGate(exitOK, "")
 	g.check(os.RemoveAll("config/test"))
-	g.want("check"+gateFlags, "", exitOK, "valid") // The admin sees that no channel has this folder.
+	// The admin sees that no channel has this folder.
+	g.want("check"+gateFlags, "", exitOK, `"app/test/" would have no keys, and a render that names it would fail`)
 }
 
 func TestGateOnlyWarnsIfAHiddenLayerMayCompleteAMerge(t *testing.T) {

@@ -183,6 +183,43 @@ func TestGateFailsIfALayerLosesAllKeys(t *testing.T) {
 	}
 }
 
+func TestGateLetsALayerMoveIntoTheBase(t *testing.T) {
+	g := newGate(t)
+	g.want("rollout start shop prod", "", exitOK, "")
+	g.check(os.RemoveAll("config/prod"))
+	g.saveConfig(map[string]string{"base/app.yaml": strings.Replace(gateBase, "localhost", "db.prod", 1)})
+	g.wantGate(exitOK, "valid")
+	g.want("import"+gateFlags, "", exitOK, "1 deleted")
+	g.want("rollout start shop prod --now", "", exitOK, "")
+	g.want("render shop --channel prod --key app.yaml", "", exitOK, "db.prod")
+}
+
+func TestGateFailsForASplitOfOnlyTheBase(t *testing.T) {
+	g := newEnvironments(t, map[string]string{
+		"base/app.yaml": gateBase, "staging/app.yaml": "name: a", "prod/app.yaml": gateProd, "test/app.yaml": gateProd,
+	})
+	g.saveConfig(map[string]string{"base/app.yaml": "name: shop\n", "base/db.yaml": "db: {host: localhost, pool: 8}\n"})
+	for _, layer := range []string{"prod", "test"} { // Only prod has a channel.
+		g.wantGate(exitUsage, "config/"+layer+"/app.yaml, line 2: the field /db/host has moved")
+		g.saveConfig(map[string]string{layer + "/app.yaml": "name: b", layer + "/db.yaml": gateProd})
+	}
+	g.wantGate(exitOK, "valid")
+}
+
+func TestCheckNamesTheSchemaThatARenamedFileLoses(t *testing.T) {
+	const warning = `the schema of prefix "app/base/app.yaml" would cover no key, and the new key "app/base/shop.yaml"`
+	g := newGate(t)
+	g.want("schema set shop app/base/app.yaml -", gateSchema, exitOK, "")
+	for _, layer := range []string{"base", "staging", "prod"} {
+		g.check(os.Rename("config/"+layer+"/app.yaml", "config/"+layer+"/shop.yaml"))
+	}
+	g.want("check"+gateFlags, "", exitOK, warning)
+	g.want("schema set shop app/base/shop.yaml -", gateSchema, exitOK, "")
+	if got := g.want("check"+gateFlags, "", exitOK, "valid").err; strings.Contains(got, "would cover no key") {
+		t.Errorf("with a schema for the new name, check printed %q, want no warning of the old schema", got)
+	}
+}
+
 func TestCheckPredictsDeletions(t *testing.T) {
 	g := newGate(t)
 	g.check(os.Remove("config/prod/app.yaml"))
@@ -293,7 +330,8 @@ func TestGateLetsOtherFoldersLoseAllKeys(t *testing.T) {
 	g.check(os.RemoveAll("config/prod/old"))
 	g.wantGate(exitOK, "")
 	g.check(os.RemoveAll("config/test"))
-	g.want("check"+gateFlags, "", exitOK, "valid") // The admin sees that no channel has this folder.
+	// The admin sees that no channel has this folder.
+	g.want("check"+gateFlags, "", exitOK, `"app/test/" would have no keys, and a render that names it would fail`)
 }
 
 func TestGateOnlyWarnsIfAHiddenLayerMayCompleteAMerge(t *testing.T) {

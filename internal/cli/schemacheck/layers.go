@@ -85,7 +85,7 @@ func (p *prediction) addsFolderNextTo(layer string) bool {
 }
 
 // checkLayers checks the layers of each reader that the input declares or changes.
-func (p *prediction) checkLayers(storedChannels []Stack) {
+func (p *prediction) checkLayers(storedChannels []Stack, documents []layered.Document) {
 	for _, stack := range p.in.Stacks {
 		before := stack.Layers // An export has no first release, so its overlays may be empty.
 		if stack.Channel != "" {
@@ -96,7 +96,7 @@ func (p *prediction) checkLayers(storedChannels []Stack) {
 				stack.Reader, before, stack.Layers)
 		}
 		if !slices.Contains(p.in.Environments, stack.Channel) {
-			p.checkStack(stack, before)
+			p.checkStack(stack, before, documents)
 		}
 	}
 	for _, stack := range storedChannels {
@@ -104,14 +104,21 @@ func (p *prediction) checkLayers(storedChannels []Stack) {
 		isChanged := slices.ContainsFunc(stack.Layers, layered.SortedKeys(p.Deleted).HasUnder) ||
 			slices.ContainsFunc(p.in.Files, func(f File) bool { return stack.LayerIndex(f.Key) >= 0 })
 		if isChanged && !isRedeclared {
-			p.checkStack(stack, stack.Layers)
+			p.checkStack(stack, stack.Layers, documents)
 		}
 	}
 }
 
 // checkStack compares a reader's layers with those that it had.
-func (p *prediction) checkStack(stack Stack, layersBefore []string) {
-	p.finder.CheckLayers(p.release(layersBefore, p.store.keys), p.release(stack.Layers, p.keysWithKept))
+func (p *prediction) checkStack(stack Stack, layersBefore []string, documents []layered.Document) {
+	var merges []layered.Merge
+	for _, doc := range documents {
+		// Without a channel, an empty layer fails the render, even if the values would stay the same.
+		if stack.Channel != "" && len(p.Deleted) > 0 && slices.Equal(doc.Stack.Layers, stack.Layers) {
+			merges = append(merges, p.mergeOf(doc))
+		}
+	}
+	p.finder.CheckLayers(p.release(layersBefore, p.store.keys), p.release(stack.Layers, p.keysWithKept), merges)
 	p.collect(func(harm layered.Harm) (cause, message string) { return harm.Key, stack.Reader + ": " + harm.String() })
 }
 
@@ -125,21 +132,25 @@ func (p *prediction) release(layers []string, keys layered.SortedKeys) layered.R
 	}}
 }
 
-// baseOnlyDocuments returns the new and the deleted files of each assumed base that loses a source of a merge or a
-// pair. merges lacks them, because no overlay has their names. But they may be a rename.
+// baseOnlyDocuments returns the new and the deleted files of each base in which a source of a merge or a pair is
+// deleted or modified. merges lacks them, because no overlay has their names. But they may be a rename or a split.
 func (p *prediction) baseOnlyDocuments(merges, storedPairs []layered.Document) (documents []layered.Document) {
 	isVisited := map[string]bool{}
 	for _, doc := range slices.Concat(merges, storedPairs) {
-		stack := doc.Stack
-		if !stack.IsAssumed || !p.prunes(doc.Candidates[0]) || isVisited[stack.Layers[1]] {
+		stack, base := doc.Stack, doc.Candidates[0]
+		id := strings.Join(stack.Layers, "\n")
+		isModified := p.files[base] != nil && p.store.entries[base] != nil && !p.isUnchanged(base)
+		isInMerges := !stack.IsAssumed && len(p.Deleted) > 0 // See mayCauseLoss.
+		if isInMerges || isVisited[id] || (!isModified && !p.prunes(base)) {
 			continue
 		}
-		isVisited[stack.Layers[1]] = true
+		isVisited[id] = true
 		stored, after := layered.SortedKeys(p.store.keys), layered.SortedKeys(p.keysWithKept)
 		created := slices.DeleteFunc(slices.Clone(after.Under(stack.Layers[0])), stored.Has)
 		for _, key := range slices.Concat(layered.SortedKeys(p.Deleted).Under(stack.Layers[0]), created) {
 			baseOnly := stack.DocumentOf(key)
-			if overlay := baseOnly.Candidates[1]; !stored.Has(overlay) && !after.Has(overlay) {
+			overlays := baseOnly.Candidates[1:]
+			if !slices.ContainsFunc(overlays, stored.Has) && !slices.ContainsFunc(overlays, after.Has) {
 				documents = append(documents, baseOnly)
 			}
 		}

@@ -14,7 +14,8 @@ import (
 
 // A change is harmful if it makes worse what readers get. Each rule compares the state before the change with the state
 // after it, so a fault that exists already blocks nothing. This file has the rules for a single file, harm_merge.go
-// those for a merged file, harm_names.go those for the names of files, and harm_layers.go those for the layers.
+// those for a merged file, harm_names.go and harm_splits.go those for renamed and split files, and harm_layers.go
+// those for the layers.
 
 // Harm is one way in which a change makes worse what readers get. It quotes no value.
 type Harm struct {
@@ -67,6 +68,8 @@ type HarmFinder struct {
 	before, after document.Merger
 	// newFields has the fields of the new files that CheckRenames has parsed, by key.
 	newFields map[string]SortedKeys
+	// comparedBytes is the size of the sources that valuesOf was asked to merge.
+	comparedBytes int
 }
 
 // MaxHarms is the number of harms beyond which a HarmFinder records only violations of schemas, which can't be forced.
@@ -152,7 +155,7 @@ func (f *HarmFinder) CheckFile(stored *document.Part, file document.Part) {
 		return
 	}
 	format := document.FileFormat(file)
-	isNew := level > f.toleratedLevel(stored, file)
+	isNew := level > f.toleratedLevel(stored, file, mistake)
 	if !isNew && level == lenientParsers {
 		return
 	}
@@ -166,12 +169,16 @@ func (f *HarmFinder) CheckFile(stored *document.Part, file document.Part) {
 	f.markBroken(file.Key, isNew && level > lenientParsers)
 }
 
-// toleratedLevel returns how unreadable a file may be. That is the level of the stored file, if there is one.
-func (f *HarmFinder) toleratedLevel(stored *document.Part, file document.Part) readability {
+// toleratedLevel returns how unreadable a file with a mistake may be. That is the level of the stored file, if there is
+// one.
+func (f *HarmFinder) toleratedLevel(
+	stored *document.Part, file document.Part, mistake *document.DecodeError,
+) readability {
 	format := document.FileFormat(file)
-	// Each program has its own dialect of properties and dotenv, but no dialect explains a missing byte order mark.
+	// Each program has its own dialect of properties and dotenv, but no dialect explains a missing byte order mark. A
+	// quote that never closes suits only readers that keep quotes as text, and is far more often a slip.
 	mayBeDialect := format != document.JSON && format != document.YAML && format != document.TOML &&
-		!document.LacksMark(file)
+		!document.LacksMark(file) && !mistake.IsUnclosed
 	switch {
 	case mayBeDialect && (stored == nil || document.IsEmptyFile(*stored) || document.FileFormat(*stored) != format):
 		return noParser

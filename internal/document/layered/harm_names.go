@@ -21,9 +21,10 @@ const maxComparedFiles = 100
 
 // CheckRenames applies the rule for a file that is renamed in only one layer. The change takes the file from that
 // layer, so that readers get other values. It also gives the layer a file that no other layer has, with one of the same
-// fields. A deletion passes, and so do a split and a rename in all layers.
+// fields. A deletion passes, and so do a split and a rename in all layers. It also applies checkSplits.
 func (f *HarmFinder) CheckRenames(after Release, merges []Merge) {
 	stack := Stack{Layers: after.Layers}
+	f.checkSplits(stack, merges)
 	f.newFields = map[string]SortedKeys{}
 	base := sync.OnceValue(func() baseIndex {
 		var keys []string
@@ -61,16 +62,14 @@ func (f *HarmFinder) CheckRenames(after Release, merges []Merge) {
 			}
 			switch {
 			case isPaired(old.Key):
-				// The framework finds any file that forms a pair.
-				isFound := func(file document.Part) bool { return isPaired(file.Key) }
+				// The framework finds any file that forms a pair, and the old name in another of its formats.
+				isFound := func(file document.Part) bool { return isPaired(file.Key) || differsInFormat(file, old) }
 				f.checkRename(old, slices.DeleteFunc(slices.Clone(candidates), isFound))
 			case slices.ContainsFunc(m.After, document.HasFields) && !f.keepsValue(m):
 				f.checkRename(old, candidates)
 			case stack.LayerIndex(old.Key) == 0 && leavesPairBehind(old.Key):
 				// The framework also finds the base in another of its formats.
-				isFound := func(file document.Part) bool {
-					return IsNamedFile(file.Key) && stem(file.Key) == stem(old.Key)
-				}
+				isFound := func(file document.Part) bool { return differsInFormat(file, old) }
 				f.checkRename(old, slices.DeleteFunc(slices.Clone(candidates), isFound))
 			}
 		}
@@ -95,13 +94,18 @@ func basesOfUnpairedOverlays(r Release, base baseIndex) map[string]bool {
 	return names
 }
 
+// differsInFormat reports whether a file has the key of an old one, except for the extension of a known format.
+func differsInFormat(file, old document.Part) bool {
+	return IsNamedFile(file.Key) && stem(file.Key) == stem(old.Key)
+}
+
 func stem(key string) string { return strings.TrimSuffix(key, path.Ext(key)) }
 
 // keepsValue reports whether readers get the same fields and values after a change.
 func (f *HarmFinder) keepsValue(m Merge) bool {
-	before := MergedJSON(f.Workspace, m.Before, m.profileFor(m.Before))
-	after := MergedJSON(f.Workspace, m.After, m.profileFor(m.After))
-	return before != nil && reflect.DeepEqual(DecodeJSON(before), DecodeJSON(after))
+	before := DecodeJSON(MergedJSON(f.Workspace, m.Before, m.profileFor(m.Before)))
+	after := DecodeJSON(MergedJSON(f.Workspace, m.After, m.profileFor(m.After)))
+	return before != nil && reflect.DeepEqual(before, after)
 }
 
 // checkRename adds a harm for the first candidate that has a field or the content of a deleted file. Otherwise the
@@ -127,7 +131,7 @@ func (f *HarmFinder) checkRename(old document.Part, candidates []document.Part) 
 		f.Add(Harm{
 			Rule: remedy.RuleRenamed, Key: candidates[at].Key, Sources: []document.Part{old, candidates[at]},
 			Text: fmt.Sprintf("the file replaces %q, but other layers keep that name, so readers would no longer get them merged; "+
-				"rename it in all layers, or keep the old file with a comment", old.Key),
+				"rename it in all layers. If readers needn't get them merged, keep the old file with a comment", old.Key),
 		}, true)
 	}
 }

@@ -29,6 +29,8 @@ func withHeader(q request, line string) request {
 
 func forced(q request) request { return withHeader(q, "Conclave-Force: true") }
 
+func byCurl(q request) request { return withHeader(q, "User-Agent: curl/8.14.1") }
+
 // changeOf returns a transaction of some lines "KEY VALUE". A line without a value deletes its key.
 func changeOf(lines ...string) request {
 	var operations []string
@@ -132,6 +134,9 @@ func setup(requests ...request) []request { return requests }
 
 var twoLayers = changeOf("base/app.yaml "+baseFile, "prod/app.yaml db: {host: db.prod}")
 
+// splitBase moves the section db of the base into a new file.
+var splitBase = changeOf("base/app.yaml mode: a", "base/db.yaml "+baseFile)
+
 func TestWriteRefusesHarm(t *testing.T) {
 	json8, schema := changeOf(`a.json {"pool": 8}`), baseSchema(poolSchema)
 	checkHarmCases(t, setup(twoLayers), []harmCase{
@@ -149,6 +154,8 @@ func TestWriteRefusesHarm(t *testing.T) {
 		{"a quoted file from jq", nil, changeOf(`prod/app.yaml "db: {host: a}"`), "emptied prod/app.yaml", "single value"},
 		{"null outside of layers", setup(json8), changeOf("a.json null"), "emptied a.json", "only null"},
 		{"dotenv that was readable", setup(changeOf(`.env A="b"`)), changeOf(`.env A="b`), "syntax .env", "as dotenv"},
+		{"new dotenv without a closing quote", nil, changeOf(".env A=\"b\nC=1"), "syntax .env", "closing quote"},
+		{"such a quote before another", nil, changeOf(".env A=\"b\nC=\"d\""), "syntax .env", "closing quote"},
 		{"a bare list", setup(changeOf("base/app.yaml allow: [a]")), changeOf("prod/app.yaml allow:\n# - b"),
 			"lost_section prod/app.yaml", "the list /allow"},
 		{"a renamed overlay", nil, changeOf("prod/app.yaml", "prod/ap.yaml db: {host: b}"), "renamed prod/ap.yaml",
@@ -158,10 +165,13 @@ func TestWriteRefusesHarm(t *testing.T) {
 		{"an overlay in another format", nil, changeOf("prod/app.yaml", "prod/app.properties db.host=b"),
 			"renamed prod/app.properties", ""},
 		{"a renamed base", nil, changeOf("base/app.yaml", "base/app.yml "+baseFile), "renamed base/app.yml", ""},
+		{"a split of only the base", nil, splitBase, "renamed prod/app.yaml", `/db/host has moved from "base/app.yaml"`},
 		{"the renamed base of a pair", setup(changeOf("base/b.yaml a: 1", "prod/b-prod.yaml a: 2")),
 			changeOf("base/b.yaml", "base/c.yaml a: 1"), "renamed base/c.yaml", `replaces "base/b.yaml"`},
 		{"a misspelled pair", setup(changeOf("prod/app-prod.yaml a: 1")),
 			changeOf("prod/app-prod.yaml", "prod/app-prd.yaml a: 1"), "renamed prod/app-prd.yaml", ""},
+		{"a pair's misspelled extension", setup(changeOf("prod/app-prod.yaml a: 1")),
+			changeOf("prod/app-prod.yaml", "prod/app-prod.ymal a: 1"), "renamed prod/app-prod.ymal", ""},
 		{"a pair", setup(schema), changeOf("prod/app-prod.yaml db: {pool: lots}"), "schema prod/app-prod.yaml", "/db/pool"},
 		{"the base of a pair", setup(changeOf("base/b.yaml cache: {size: 1}", "prod/b-prod.yaml cache: {ttl: 1}"), schema,
 			prodWithLayers(`"base/","prod/"`)), changeOf("base/b.yaml a: 1"), "schema prod/b-prod.yaml", "lacks"},
@@ -170,6 +180,10 @@ func TestWriteRefusesHarm(t *testing.T) {
 			deleteOf("/v1/kv/pay/base/app.yaml"), "schema prod/app.yaml", "doesn't exist"},
 		{"curl -F", nil, upload("a.json", "multipart/form-data; boundary=x", "--x\r\n"), "form a.json", "curl -T"},
 		{"curl -d", nil, upload("a.properties", textfile.FormType, "host=dbport=5432"), "form a.properties", "curl -T"},
+		{"curl -d with a type", nil, byCurl(upload("prod/app.yaml", "application/yaml", "# proddb: {host: a}")),
+			"form prod/app.yaml", "curl -T"},
+		{"such a certificate", setup(changeOf("ca.pem -----BEGIN A-----\nYQ\n-----END A-----\n")),
+			byCurl(upload("ca.pem", "text/plain", "-----BEGIN A-----YQ-----END A-----")), "form ca.pem", "curl -T"},
 		{"a list over fields", nil, changeOf("prod/app.yaml [a]"), "merge prod/app.yaml", "only one is an object"},
 		{"a new overlay that fails", nil, changeOf("dev/app.yaml failed"), "merge dev/app.yaml", `"base/app.yaml"`},
 		{"an overlay that only other parsers read", nil, changeOf("prod/app.yaml <<: !include a"), "merge prod/app.yaml",
@@ -216,6 +230,10 @@ func TestWritePassesWithoutNewHarm(t *testing.T) {
 		{name: "a file beyond the parser", change: changeOf("a.yaml " + strings.Repeat("[", 65) + strings.Repeat("]", 65))},
 		{name: "YAML 1.2", change: changeOf("a.yaml %YAML 1.2\n---\na: 1")},
 		{name: "another dialect of dotenv", change: changeOf(".env [section]")},
+		{name: "a shell's quotes", change: changeOf(`.env A='it'"'"'s'`)},
+		{name: "a value of several lines", change: changeOf(".env A=\"b\nYQ==\"\nC=\"d\"")},
+		{name: "an edit beside an old open quote", setup: setup(forced(changeOf(`.env A="b`))),
+			change: changeOf(".env A=\"b\nC=1")},
 		{name: "an edit of UTF-16 without a mark", setup: setup(forced(upload(".env", "text/plain", "a\x00=\x001\x00"))),
 			change: upload(".env", "text/plain", "a\x00=\x002\x00")},
 		{name: "a new empty file", change: changeOf("a.yaml ")},
@@ -223,6 +241,11 @@ func TestWritePassesWithoutNewHarm(t *testing.T) {
 		{name: "an empty object", setup: setup(changeOf(`a.json {"a": 1}`)), change: changeOf("a.json {}")},
 		{name: "one line by curl -d", change: upload("prod/app.yaml", textfile.FormType, "debug: true")},
 		{name: "one line with its type", change: upload("a.properties", "text/plain", "host=dbport=5432")},
+		{name: "one line by curl with its type", setup: setup(changeOf("a.yaml a: 1\nb: 2\n")),
+			change: byCurl(upload("a.yaml", "application/yaml", "db: {a: 1, b: 2}"))},
+		{name: "a line break from curl", change: byCurl(upload("prod/app.yaml", "application/yaml", "# see: base\n"))},
+		{name: "a new file of one line by curl", change: byCurl(upload("a.conf", "text/plain", "listen 80;"))},
+		{name: "a comment from another client", change: upload("prod/app.yaml", "application/yaml", "# see: base")},
 		{name: "a value and a parent", change: changeOf("db x", "db/host y")},
 		{name: "null", change: changeOf("prod/app.yaml db: null")},
 		{name: "a bare scalar", change: changeOf("prod/app.yaml db:\n  host:")},
@@ -234,8 +257,23 @@ func TestWritePassesWithoutNewHarm(t *testing.T) {
 			change: changeOf("base/app.yaml", "base/app.yml "+baseFile)},
 		{name: "a rename in all layers", change: changeOf("base/app.yaml", "prod/app.yaml",
 			"base/b.yaml "+baseFile, "prod/b.yaml db: {host: db.prod}")},
+		{name: "a split in all layers", change: changeOf("base/app.yaml mode: a", "base/db.yaml "+baseFile,
+			"prod/app.yaml mode: b", "prod/db.yaml db: {host: db.prod}")},
+		{name: "a split after a copy of the override", setup: setup(changeOf("prod/db.yaml db: {host: db.prod}")),
+			change: splitBase},
+		{name: "a split of fields without an override",
+			change: changeOf("base/app.yaml db: {host: localhost}", "base/db.yaml db: {pool: 8}")},
+		{name: "a split beside a needless override", setup: setup(changeOf("prod/app.yaml db: {pool: 8}")),
+			change: splitBase},
+		{name: "a split beside a pair", setup: setup(changeOf("prod/app.yaml"),
+			changeOf("prod/app-prod.yaml db: {host: a}")), change: splitBase},
+		{name: "a copy of a section", change: changeOf("base/app.yaml db: {host: localhost}", "base/db.yaml "+baseFile)},
+		{name: "a new file with a field of the same name",
+			change: changeOf("base/app.yaml mode: a", "base/reports.yaml db: {host: reports}")},
 		{name: "a renamed pair", setup: setup(changeOf("prod/app-prod.yaml a: 1")),
 			change: changeOf("prod/app-prod.yaml", "prod/app-prod.yml a: 1")},
+		{name: "a paired overlay in another format", setup: setup(changeOf("prod/app-prod.yaml a: 1")),
+			change: changeOf("prod/app-prod.yaml", "prod/app-prod.properties a=1")},
 		{name: "a pair renamed in all layers", setup: setup(changeOf("base/b.yaml a: 1", "prod/b-prod.yaml a: 2")),
 			change: changeOf("base/b.yaml", "base/c.yaml a: 1", "prod/b-prod.yaml", "prod/c-prod.yaml a: 2")},
 		{name: "a pair's base in another format", setup: setup(changeOf("base/b.yaml a: 1", "prod/b-prod.yaml a: 2")),
@@ -327,6 +365,16 @@ func TestRefusalHidesSensitiveNamesAndValues(t *testing.T) {
 	const harm = "syntax secrets/a.yaml"
 	if a, b := got.wantHarms(t, harm), other.wantHarms(t, harm); a.Digest != b.Digest {
 		t.Errorf("the digests are %s and %s, want one that can't confirm a guess", a.Digest, b.Digest)
+	}
+}
+
+func TestRefusedSplitHidesSensitiveNames(t *testing.T) {
+	a := withSecrets(t)
+	a.app(changeOf("secrets/base/a.yaml hunter2: 1", "secrets/prod/a.yaml hunter2: 2"))
+	got := a.app(changeOf("secrets/base/a.yaml mode: a", "secrets/base/b.yaml hunter2: 1"))
+	got.wantHarms(t, "renamed secrets/prod/a.yaml")
+	if strings.Contains(got.content(), "hunter2") {
+		t.Errorf("the refusal is %s, want no name of a field", got.content())
 	}
 }
 

@@ -44,9 +44,35 @@ func TestFailedPodStopsAtOnce(t *testing.T) {
 	s.require(!strings.Contains(fmt.Sprint(s.export().Status, s.notes), crashLog), "want no log in a status or event")
 }
 
+// withVolume returns an option that gives the workload's pods a volume.
+func withVolume(source corev1.VolumeSource) func(*fixture) {
+	return func(s *fixture) {
+		pod := &templateOf(s.objects[s.workload]).Spec
+		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: "other", VolumeSource: source})
+	}
+}
+
+// withPassword gives the workload's container a variable from a Secret that no export writes.
+func withPassword(s *fixture) {
+	key := &corev1.SecretKeySelector{Key: "password", Optional: new(true)}
+	key.Name = "db"
+	app := &templateOf(s.objects[s.workload]).Spec.Containers[0]
+	app.Env = append(app.Env, corev1.EnvVar{Name: "PASSWORD", ValueFrom: &corev1.EnvVarSource{SecretKeyRef: key}})
+}
+
+func TestFailedPodWithOtherConfigMapHasCrashLog(t *testing.T) {
+	other := &corev1.ConfigMapVolumeSource{Optional: new(true)}
+	other.Name = "dashboards"
+	s := newFixture(t, "Deployment", "", withVolume(corev1.VolumeSource{ConfigMap: other}))
+	pod := s.crashAndRestart()
+	s.require(pod.Annotations[v1.AnnotationCrashLog] == crashLog, "want the crash's log in the pod's annotation")
+}
+
 func TestFailedPodOfSecretHasNoCrashLog(t *testing.T) {
+	mounted := corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "db", Optional: new(true)}}
 	for _, s := range []*fixture{
 		newFixture(t, "Deployment", v1.TargetSecret), newFixture(t, "Deployment", "", withSecondExport),
+		newFixture(t, "Deployment", "", withPassword), newFixture(t, "Deployment", "", withVolume(mounted)),
 	} {
 		pod := s.crashAndRestart()
 		s.require(isKept(pod) && pod.Status.Phase == corev1.PodFailed, "want the pod kept and stopped")

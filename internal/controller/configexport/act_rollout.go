@@ -197,7 +197,7 @@ func (r *reconciler) ensureReplicaSet(
 	w := g.workload(v1.Workload{Kind: "Deployment", Name: plan.Trials[name].Deployment})
 	deployment, _ := w.object.(*appsv1.Deployment)
 	set := trial.ReplicaSet(name, deployment, owner.export, changed)
-	// A program may log the password that it crashes on, and no status may hold a sensitive value.
+	// A pod may read an export's Secret without naming it, through the Kubernetes API.
 	if !slices.ContainsFunc(g.exports, (*observed).targetIsSecret) {
 		trial.ReportCrashLogs(&set.Spec.Template.Spec)
 	}

@@ -17,8 +17,13 @@ import (
 // the operator saves that in an annotation, because the stop may erase it from the status too.
 
 // ReportCrashLogs makes the kubelet put the last 80 lines of a crashed container's log, up to 2 KiB, into the pod's
-// status.
+// status. It leaves a pod that reads a Secret unchanged: a program may log the password that it crashes on, and more
+// people and tools may read a pod than its log.
 func ReportCrashLogs(pod *corev1.PodSpec) {
+	isSecret := func(r reference) bool { return r.kind == v1.TargetSecret }
+	if slices.ContainsFunc(append(variableReferences(pod), volumeReferences(pod)...), isSecret) {
+		return
+	}
 	for _, containers := range [][]corev1.Container{pod.InitContainers, pod.Containers} {
 		for i := range containers {
 			containers[i].TerminationMessagePolicy = corev1.TerminationMessageFallbackToLogsOnError

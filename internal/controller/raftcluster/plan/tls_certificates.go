@@ -173,7 +173,7 @@ func tlsReady(o *Observed, id identity) metav1.Condition {
 	switch wanted := o.Cluster.Spec.TLS.Mode == v1.TLSOperator; {
 	case !o.UsesTLS() && wanted:
 		return conditionf(metav1.ConditionFalse, v1.ReasonModeUnchangeable,
-			"the cluster was created without TLS, and the mode can't change because TLS and plaintext members can't connect. To use TLS, export the data and import it into a new RaftCluster")
+			"the cluster was created without TLS, and the mode can't change because TLS and plaintext members can't connect. To use TLS, set spec.storage.retention.whenDeleted to Retain, and check that the RaftCluster owns no PVC. Then delete it, and create it again on those volumes. The store is down meanwhile")
 	case !o.UsesTLS():
 		return conditionf(metav1.ConditionFalse, v1.ReasonTLSDisabled, "spec.tls.mode is Disabled: nothing is encrypted")
 	case id.clusterID == "":

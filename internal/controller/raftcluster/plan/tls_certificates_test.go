@@ -204,6 +204,7 @@ func TestClusterThatWasMadeWithoutTLSStaysSo(t *testing.T) {
 	w.at(0)
 	w.expectSteps()
 	w.expectCondition(v1.ConditionTLSReady, metav1.ConditionFalse, v1.ReasonModeUnchangeable)
+	w.expectMessage(v1.ConditionTLSReady, "whenDeleted to Retain", "create it again on those volumes")
 	w.expectCondition(v1.ConditionReady, metav1.ConditionTrue, v1.ReasonAllGood)
 	w = securedWorld(t)
 	w.Cluster.Spec.TLS.Mode = v1.TLSDisabled // past the schema

@@ -181,6 +181,21 @@ test('the editor keeps its text and cursor through a change of access', async (t
   assert.equal(await editor(page).inputValue(), 'one\ntwo\nthree');
 });
 
+test('an edited promotion is masked while its source is sensitive, and keeps the edit', async (t) => {
+  await commit(cluster, 'copied', { 'base/app.yaml': 'a: 1\n', 'staging/app.yaml': 'b: hunter8\n', 'prod/app.yaml': 'b: old\n' });
+  const page = await visit(t, '#/environments/copied/', cluster.adminToken);
+  await page.locator('tr.member').getByRole('button', { name: /^Promote .* to prod/ }).click();
+  await see(page, 'Review 1 change');
+  await go(page, '#/edit/copied/prod/app.yaml');
+  await editor(page).fill('b: hunter8\nc: mine\n');
+  await setAccess('copied', { sensitive: ['staging/'] });
+  await see(page, 'This value is sensitive');
+  await holdsNo(page, 'hunter8');
+  await click(page, 'Reveal and edit');
+  await save(page);
+  assert.equal((await entry(cluster, 'copied/prod/app.yaml')).text, 'b: hunter8\nc: mine\n');
+});
+
 test("a promotion survives the end of a person's sign-in, and the next one at the provider", async (t) => {
   await commit(cluster, 'people', { 'base/app.yaml': 'a: 1\n', 'staging/app.yaml': 'b: hunter9\n', 'prod/app.yaml': 'b: old\n' });
   await setAccess('people', allow('team:pay'));

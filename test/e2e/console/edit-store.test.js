@@ -268,6 +268,52 @@ test('covered edits keep only typed text in storage, and get the rest back from 
   assert.deepEqual(texts(edits), before);
 });
 
+test('an edit of a promotion is as sensitive as the source, and an edit that replaces a promotion is not', () => {
+  const storage = new Map();
+  const sensitive = new Set();
+  const edits = newStore(storage, (_, key) => sensitive.has(key));
+  const base = (key) => ({ type: 'text/plain', text: 'old', key, revision: 1 });
+  const change = (key, text, more) => created(key, text, { base: base(key), ...more });
+  const promote = (key, from, over) => edits.stage([change(key, 'hunter2', { kind: 'promotion', source: { key: from }, over })]);
+  const idOf = (key) => edits.item('n', key).id;
+  for (const key of ['edited', 'drafted', 'twice', 'replaced']) promote(key, 'staging');
+  for (const text of ['hunter2 a', 'hunter2 b']) edits.stage([change('edited', text, { over: idOf('edited') })]);
+  edits.setDraft('#/edit/n/drafted', { key: 'drafted', type: 'text/plain', text: 'hunter2 c', base: base('drafted'), over: idOf('drafted') });
+  edits.discard([edits.item('n', 'drafted')]);
+  promote('twice', 'dev', idOf('twice'));
+  edits.stage([change('replaced', 'mine')], edits.items());
+  const masked = () => edits.all.filter((edit) => edits.hasSensitiveValue(edit)).map(({ key }) => key);
+  assert.deepEqual(masked(), []);
+  sensitive.add('staging');
+  edits.save();
+  assert.deepEqual(masked(), ['edited', 'twice', 'drafted']);
+  assert.doesNotMatch(JSON.stringify([...storage]), /hunter2/);
+  assert.match(JSON.stringify([...storage]), /mine/);
+});
+
+test('covered edits of a promotion or a revert keep no stored text, and survive a sign-in', () => {
+  const storage = new Map();
+  const edits = newStore(storage);
+  const base = (key) => ({ type: 'text/plain', text: 'old', key, revision: 1 });
+  edits.stage([
+    created('promoted', 'stored', { base: base('promoted'), kind: 'promotion', source: { key: 'staging' } }),
+    created('reverted', 'stored', { base: base('reverted'), kind: 'revert', reverts: [1] }),
+  ]);
+  for (const { key, id } of edits.items()) {
+    edits.stage([created(key, 'stored, edited', { base: base(key), over: id })]);
+    edits.setDraft(`#/edit/n/${key}`, { key, type: 'text/plain', text: 'stored, drafted', base: base(key), over: edits.item('n', key).id });
+  }
+  const texts = (store) => store.all.map((edit) => (edit.value ?? edit).text);
+  const want = ['stored, edited', 'stored, edited', 'stored, drafted', 'stored, drafted'];
+  edits.cover();
+  edits.save();
+  assert.doesNotMatch(JSON.stringify([...storage, edits.all]), /stored/);
+  edits.saveForSignIn();
+  assert.deepEqual(texts(newStore(storage)), want);
+  for (const edit of edits.all) edits.restore(edit);
+  assert.deepEqual(texts(edits), want);
+});
+
 test('typed text is stored in the ISO 8859-1 that its type declares, and other bytes stay', () => {
   const value = (text) => ({ type: 'text/plain; charset=ISO-8859-1', text });
   assert.equal(storedValue({ key: 'k', kind: 'edit', value: value('Müller') }).base64, Buffer.from('Müller', 'latin1').toString('base64'));

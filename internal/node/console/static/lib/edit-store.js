@@ -6,7 +6,7 @@
 // - An edit replaces a key's item only if it was built on that item, or if the user has agreed.
 import { merge } from './diff.js';
 import { Problem } from './problem.js';
-import { hasLostValue, restoredContents, withoutContents, withoutStoredValues } from './stripped.js';
+import { copiedKeys, hasLostValue, restoredContents, withoutContents, withoutStoredValues } from './stripped.js';
 import { contentsOf, isText, sameValue } from './value.js';
 /** @import {Entry} from './store.js' */
 /** @import {Edit} from './stripped.js' */
@@ -19,13 +19,14 @@ import { contentsOf, isText, sameValue } from './value.js';
  * - `over` is the ID of the item that the change was built on. A new key under another name is renamed.
  * - The `kind` 'promotion' is a copy from another environment, such as from staging/ to prod/.
  * - `source` is the stored version that the value was copied from. It has no revision if only a field was copied.
+ * - `copiedFrom` lists further keys whose stored values the value has. The store adds those of the item `over`.
  * - `overwrites` marks a revert that would also undo a later change. `refusal` says why the node couldn't keep it.
  * - `reverts` lists the reverted revisions, and `messages` what they suggest for the history.
  * - `origin` is the channel from whose page a release is restored.
  * @typedef {{namespace: string, key: string, base: Entry | null, value: Value | null, over?: string,
  *   kind: 'edit' | 'delete' | 'promotion' | 'upload' | 'revert' | 'restore', note?: string,
  *   source?: {key: string, revision?: number}, overwrites?: boolean, refusal?: string, reverts?: number[],
- *   messages?: string[], origin?: string}} Proposal
+ *   messages?: string[], origin?: string, copiedFrom?: string[]}} Proposal
  */
 /**
  * A change in the tray. Each change of its value or base gives it a new `id`.
@@ -36,9 +37,9 @@ import { contentsOf, isText, sameValue } from './value.js';
  * @typedef {Omit<Proposal, 'value'> & Edit & {id: string, author: string, skipped?: boolean | 'aside'}} Item
  */
 /**
- * The text of an editor that isn't in the tray yet. `base` and `over` are as in a Proposal. For a schema, `key` is its
- * prefix.
- * @typedef {{key: string, type: string, text: string, base: Entry | null, over?: string}} Draft
+ * The text of an editor that isn't in the tray yet. `base`, `over` and `copiedFrom` are as in a Proposal. For a
+ * schema, `key` is its prefix.
+ * @typedef {{key: string, type: string, text: string, base: Entry | null, over?: string, copiedFrom?: string[]}} Draft
  * @typedef {Draft & Edit & {author: string}} SavedDraft
  */
 /**
@@ -112,6 +113,15 @@ export class EditStore {
     return /** @type {Item & {value: Value}} */ (item);
   }
 
+  /**
+   * Returns an edit's `copiedFrom`, with the copied keys of the item that it builds on. An empty list is undefined.
+   * @param {{over?: string, copiedFrom?: string[]}} edit
+   */
+  copiedFrom({ over, copiedFrom = [] }) {
+    const keys = new Set([...copiedFrom, ...this.#items.filter(({ id }) => id === over).flatMap(copiedKeys)]);
+    return keys.size > 0 ? [...keys] : undefined;
+  }
+
   /** Returns a key's item, and the new key that a change renames. @param {Proposal} proposal */
   #itemsUnder({ namespace, key, over }) {
     return this.items(namespace).filter((item) => item.key === key || (item.id === over && !item.base));
@@ -151,7 +161,7 @@ export class EditStore {
       if (sameValue(base, value)) continue;
       const position = this.#items.indexOf(/** @type {Item} */ (this.item(namespace, key)));
       this.#items.splice(position < 0 ? this.#items.length : position, 0, {
-        ...proposal, value: value && contentsOf(value),
+        ...proposal, value: value && contentsOf(value), copiedFrom: this.copiedFrom(proposal),
         id: Math.random().toString(36).slice(2), author: this.author, read: Boolean(base), skipped: overwrites,
       });
     }
@@ -246,7 +256,7 @@ export class EditStore {
   /** Stores or removes a draft. Returns whether that survives a reload. @param {string} address @param {Draft} [draft] */
   setDraft(address, draft, author = this.author) {
     this.#drafts = this.#drafts.filter((other) => other[0] !== address || other[1].author !== author);
-    const saved = draft && this.#addDraft(address, { ...draft, author });
+    const saved = draft && this.#addDraft(address, { ...draft, author, copiedFrom: this.copiedFrom(draft) });
     if (saved && this.isCovered) this.#withhold(saved, true);
     return !this.#saveDrafts().some((lost) => lost === saved);
   }
@@ -258,9 +268,12 @@ export class EditStore {
     return saved;
   }
 
-  /** Writes the drafts to the tab's storage, and returns those that a reload would lose. */
-  #saveDrafts() {
-    const lost = this.#write('drafts', this.#drafts.map(([, draft]) => draft),
+  /**
+   * Writes the drafts to the tab's storage, and returns those that a reload would lose.
+   * @param {Edit[]} drafts in the order of their addresses
+   */
+  #saveDrafts(drafts = this.#drafts.map(([, draft]) => draft)) {
+    const lost = this.#write('drafts', drafts,
       (forms) => forms.flatMap((form, i) => (hasLostValue(form) ? [] : [[this.#drafts[i][0], form]])));
     this.host.notify('drafts');
     return lost;
@@ -285,12 +298,13 @@ export class EditStore {
 
   /**
    * Saves the withheld contents too, unless they are sensitive. A sign-in at a provider unloads the page, which would
-   * lose the promotions, reverts and restores. The next page covers them again.
+   * lose the promotions, reverts and restores, and the edits of them. The next page covers them again.
    */
   saveForSignIn() {
-    const withContents = (/** @type {Item} */ item) =>
-      (this.isWithheld(item) ? { ...item, ...this.#withheld.get(item), stripped: false, typed: undefined } : item);
+    const withContents = (/** @type {Edit} */ edit) =>
+      (this.isWithheld(edit) ? { ...edit, ...this.#withheld.get(edit), stripped: false, typed: undefined } : edit);
     this.#write('tray', this.#items.map(withContents), (forms) => [...forms.entries()]);
+    this.#saveDrafts(this.#drafts.map(([, draft]) => (draft.copiedFrom ? withContents(draft) : draft)));
   }
 
   /** Reports whether `restore` needs no stored values for an edit. @param {Edit} edit */
@@ -347,8 +361,10 @@ export class EditStore {
   }
 
   /** @param {Edit} edit */
-  hasSensitiveValue({ namespace, key, source, isSchema, wasSensitive }) {
-    return wasSensitive || (!isSchema && [key, source?.key ?? key].some((name) => this.host.isSensitive(namespace, name)));
+  hasSensitiveValue(edit) {
+    const { namespace, key, isSchema, wasSensitive } = edit;
+    const keys = [key, ...copiedKeys(edit)];
+    return wasSensitive || (!isSchema && keys.some((name) => this.host.isSensitive(namespace, name)));
   }
 
   /**

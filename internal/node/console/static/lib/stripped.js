@@ -10,11 +10,23 @@ import { contentsOf } from './value.js';
  * - `stripped` is set while the edit lacks its stored values. `base` then has only its metadata, `text` is empty, and
  *   `value` is undefined unless it is an upload or a deletion.
  * - `typed` has the text that the user typed into the base of a stripped edit.
+ * - `copiedFrom` lists the keys whose stored values the edit has taken over, as from a promotion that it builds on.
  * - `wasSensitive` is set if the edit was sensitive before a change of access, until a read shows what it is now.
  * @typedef {{namespace: string, key: string, base: Entry | null, kind?: string, value?: Value | null, type?: string,
  *   text?: string, source?: {key: string, revision?: number}, read?: boolean, isSchema?: boolean, stripped?: boolean,
- *   typed?: {type: string, splices: Splice[]}, wasSensitive?: boolean}} Edit
+ *   typed?: {type: string, splices: Splice[]}, wasSensitive?: boolean, copiedFrom?: string[],
+ *   reverts?: number[]}} Edit
  */
+
+/**
+ * Returns the keys from which an edit has stored values other than its base. For a revert or a restore, that includes
+ * its own key.
+ * @param {Edit} edit @returns {string[]}
+ */
+export function copiedKeys({ key, kind, source, reverts, copiedFrom = [] }) {
+  const isEarlierValue = Boolean(reverts) || kind === 'restore';
+  return [...copiedFrom, ...(source ? [source.key] : []), ...(isEarlierValue ? [key] : [])];
+}
 
 /** Returns an edit without any contents. @param {Edit} edit @returns {Edit} */
 export function withoutContents(edit) {
@@ -30,7 +42,9 @@ export function withoutStoredValues(edit) {
   if (edit.stripped) return edit;
   const { kind, base, value } = edit;
   if (kind === 'upload') return { ...withoutContents(edit), value };
-  // A promotion, a revert and a restore consist of stored values.
+  // A difference from the base would count the copied values as typed.
+  if (copiedKeys(edit).length > 0) return withoutContents(edit);
+  // Only a draft and an item of the kind 'edit' have typed text.
   const { type = '', text } = (kind ? kind === 'edit' && value : edit) || {};
   const typed = text === undefined ? undefined : { type, splices: splicesBetween(base?.text ?? '', text) };
   return { ...withoutContents(edit), typed };

@@ -7,13 +7,14 @@ import { isSensitive } from './sensitive.js';
 import { session, tokenHasEnded } from './session.js';
 import { readStorage, writeStorage } from './storage.js';
 import { peekKey, readKeys, valueAt } from './store.js';
+import { copiedKeys } from './stripped.js';
 /** @import {Item} from './edit-store.js' */
 /** @import {Edit} from './stripped.js' */
 
 export const edits = new EditStore({ read: readStorage, write: writeStorage, isSensitive, notify: emit });
 
 /** Returns the stored keys whose values an edit may have. @param {Edit} edit */
-const keysIn = ({ key, source }) => [key, source?.key ?? []].flat();
+const keysIn = (edit) => [edit.key, ...copiedKeys(edit)];
 
 /**
  * Gives a stripped edit its contents back. It throws the node's error if they have a value that the caller may not
@@ -30,7 +31,7 @@ export async function restoreContents(edit, { reveal = true, wasRead = false } =
     edit.wasSensitive = false; // The reply has named the sensitive prefixes.
   } catch (error) {
     // A new key that the user typed or uploaded has no stored value.
-    if (base || !['edit', 'upload'].includes(kind)) throw error;
+    if (base || edit.copiedFrom || !['edit', 'upload'].includes(kind)) throw error;
   }
   const isInMemory = edits.isWithheld(edit);
   if (!isInMemory && !reveal && edits.hasSensitiveValue(edit)) return;

@@ -75,6 +75,8 @@ export class Editor {
   base = null;
   /** The ID of the tray's item that the text builds on, if any. @type {string | undefined} */
   over;
+  /** The keys whose stored values the text has, also once its item has left the tray. @type {string[] | undefined} */
+  copiedFrom;
   // Whether the editor itself is changing the tray.
   isAdding = false;
   hasStopped = false;
@@ -170,7 +172,7 @@ export class Editor {
   }
 
   /** Replaces the editor's contents with a draft, and clears any conflict. @param {Draft} draft */
-  load({ key, type, text, base, over }) {
+  load({ key, type, text, base, over, copiedFrom }) {
     this.key.value = key;
     this.type.value = type;
     this.code.type = this.format ?? type;
@@ -180,6 +182,7 @@ export class Editor {
     this.code.load(toEditor(text));
     this.base = base;
     this.over = over;
+    this.copiedFrom = edits.copiedFrom({ over, copiedFrom });
     this.theirs = undefined;
     this.showOwner(ownerOf(base));
     this.changed();
@@ -193,7 +196,7 @@ export class Editor {
     const key = this.key.value;
     return {
       key, type: this.type.value.trim(), text: fromEditor(this.code.text, this.original),
-      base: this.base?.key === key ? this.base : null, over: this.over,
+      base: this.base?.key === key ? this.base : null, over: this.over, copiedFrom: this.copiedFrom,
     };
   }
 
@@ -362,7 +365,7 @@ export class Editor {
   /** Puts the draft into the tray, and returns whether it is there. `quietly` omits the toast of success. */
   async add({ quietly = false } = {}) {
     const { namespace } = this.context;
-    const { key, base, over, ...value } = this.saveDraft();
+    const { key, base, over, copiedFrom, ...value } = this.saveDraft();
     this.key.setCustomValidity(isMalformed(key)
       ? 'A segment can\'t be empty, "." or "..". Use a key such as db/url.'
       : '');
@@ -374,7 +377,7 @@ export class Editor {
     this.isAdding = true;
     // Under "New key", another name adds another key. Only a pending key's own editor renames it.
     const builtOn = isPrefix(this.context.path) && this.item?.key !== key ? undefined : over;
-    const isAdded = await stageOrAsk([{ namespace, key, base, value, over: builtOn, kind: 'edit' }]);
+    const isAdded = await stageOrAsk([{ namespace, key, base, value, over: builtOn, copiedFrom, kind: 'edit' }]);
     this.isAdding = false;
     if (!isAdded) return false;
     // The tray drops a change that equals the stored value.

@@ -6,7 +6,6 @@ import { withInheritedField } from '../lib/override.js';
 import { readFormat } from '../lib/publish.js';
 import { may, scopes } from '../lib/rights.js';
 import { isPrefix, link } from '../lib/route.js';
-import { isSensitive } from '../lib/sensitive.js';
 import { peekKey, revealEntry } from '../lib/store.js';
 import { edits, restoreContents, startingPoint } from '../lib/tray.js';
 import { isText, typeFor } from '../lib/value.js';
@@ -30,7 +29,9 @@ import { valueCard } from './value.js';
 export function editView(context) {
   const { namespace, path, query, caller, signal } = context;
   const draft = edits.drafts.get(link('edit', namespace, path));
-  const drafted = () => draft && { key: draft.key, base: draft.base, over: draft.over, value: draft, isDraft: true };
+  const drafted = () => draft && {
+    key: draft.key, base: draft.base, over: draft.over, copiedFrom: draft.copiedFrom, value: draft, isDraft: true
+  };
   const [inheritedKey, field] = [query.get('inherits'), query.get('field')];
   const ready = !draft?.stripped && !field && drafted();
   if (ready) return openEditor(context, ready);
@@ -45,7 +46,9 @@ export function editView(context) {
       ? await withInheritedField(namespace, contents, inheritedKey, field).catch(() => contents.value)
       : contents.value;
     const format = await readFormat(namespace, path, typeOf(context, value), signal);
-    return { ...contents, value, format, isPrefilled: !draft && value !== contents.value };
+    if (!inheritedKey || value === contents.value) return { ...contents, format };
+    const copiedFrom = [...contents.copiedFrom ?? [], inheritedKey];
+    return { ...contents, value, format, copiedFrom, isPrefilled: !draft };
   }
   return loadOnce(signal, load, (contents) => openEditor(context, contents));
 }
@@ -54,7 +57,7 @@ export function editView(context) {
  * What the editor starts with: the `value` to edit, and the stored entry `base` that it will replace. `over` is the
  * ID of the tray's item that the value builds on.
  * @typedef {{key: string, base: Entry | null, value: Value | null, over?: string, isDraft?: boolean,
- *   isPrefilled?: boolean, format?: Syntax}} Contents
+ *   copiedFrom?: string[], isPrefilled?: boolean, format?: Syntax}} Contents
  */
 
 /** Returns the key's staged value, or else its stored value. @param {Context} context @returns {Promise<Contents>} */
@@ -73,8 +76,9 @@ async function readContents({ namespace, path: key, caller }) {
  */
 function openEditor(context, contents) {
   const { key, base, value } = contents;
+  const edit = { namespace: context.namespace, key, base, copiedFrom: edits.copiedFrom(contents) };
   // A `hidden` entry came without its sensitive value, which revealEntry fetches.
-  const needsReveal = value?.hidden || (value?.text && isSensitive(context.namespace, key));
+  const needsReveal = value?.hidden || (value?.text && edits.hasSensitiveValue(edit));
   if (!needsReveal) return drawEditor(context, contents);
 
   const container = h('div');
@@ -93,8 +97,8 @@ function openEditor(context, contents) {
 const typeOf = ({ path, query }, value) => value?.type ?? query.get('type') ?? typeFor(path);
 
 /** Returns the editor, or a read-only card for a binary value. @param {Context} context @param {Contents} contents */
-function drawEditor(context, { key, base, value, over, isDraft, ...options }) {
+function drawEditor(context, { key, base, value, over, copiedFrom, isDraft, ...options }) {
   if (value && !isDraft && !isText(value)) return valueCard({ key, revision: 0, ...value });
-  const draft = { key, type: typeOf(context, value), text: value?.text ?? '', base, over };
+  const draft = { key, type: typeOf(context, value), text: value?.text ?? '', base, over, copiedFrom };
   return new Editor(context, draft, options).element;
 }

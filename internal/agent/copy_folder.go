@@ -18,7 +18,7 @@ import (
 //
 // But an agent's name may change between two runs: a re-created container has a new host name, and an init container
 // has no reader name. So an agent may also read a copy that was saved under another name, but only with the same
-// endpoints. While no node answers, nothing tells changed endpoints from another store.
+// endpoints. While no node responds, the agent can't know whether changed endpoints belong to the same store.
 
 const copySuffix = ".copy"
 

@@ -29,7 +29,7 @@ func redactYAMLError(err error) error {
 	mistake, hasPosition := errors.AsType[*yaml.LoadError](err)
 	switch {
 	case !hasPosition:
-		return err // It isn't the library's.
+		return err // The error doesn't come from the YAML library.
 	case errors.Is(mistake, errNotString), errors.Is(mistake, errNotBase64):
 		return fmt.Errorf("line %d: %s", mistake.Mark.Line, mistake.Message)
 	case strings.HasSuffix(mistake.Message, "excessive aliasing"), strings.HasSuffix(mistake.Message, "contains itself"):

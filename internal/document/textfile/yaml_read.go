@@ -124,7 +124,8 @@ func withVersion11(text []byte) []byte {
 const hiddenBackslash = "\ufdd0" // Unicode reserves this noncharacter for a program's internal use.
 
 var (
-	// surrogatesOrEscape also matches any other escape, so that the second backslash of \\ starts none.
+	// surrogatesOrEscape matches an escaped surrogate pair, or any other escape, so that the second backslash of
+	// \\ can't start a pair.
 	surrogatesOrEscape = regexp.MustCompile(`\\u[dD][89abAB][[:xdigit:]]{2}\\u[dD][c-fC-F][[:xdigit:]]{2}|\\.`)
 	markedSurrogates   = regexp.MustCompile(`\x{fdd0}u([[:xdigit:]]{4})\x{fdd0}u([[:xdigit:]]{4})`)
 )

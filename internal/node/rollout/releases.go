@@ -78,7 +78,7 @@ func Surplus(
 			generated = generated[:excess]
 		}
 		unused := slices.DeleteFunc(generated, func(r *config.Release) bool { return isInUse(r, channels) })
-		// With a share of its own, a spared release stays. Otherwise it goes in its turn, like any other release.
+		// Keep the recently reversed releases if the channel's share holds them too. Otherwise the oldest go first.
 		if keep.PerChannel+len(spared) <= share {
 			unused = slices.DeleteFunc(unused, func(r *config.Release) bool { return slices.Contains(spared, r) })
 		}

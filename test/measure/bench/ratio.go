@@ -14,7 +14,7 @@ type ratio struct {
 	isPaired bool
 }
 
-// format formats the ratio. An unpaired ratio shows its margin only if that is wider than the rounds aim for.
+// format formats the ratio. An unpaired ratio shows its margin only if the margin exceeds maxMargin.
 func (r ratio) format() string {
 	if r.isPaired || r.margin > maxMargin {
 		return fmt.Sprintf("%.2f× ± %.0f %%", r.value, 100*r.margin)
@@ -53,7 +53,7 @@ func (m metric) ratioOf(ours, theirs *series) ratio {
 	return r
 }
 
-// costPair holds what the same work cost two systems at about the same time.
+// costPair holds two systems' costs for the same work, measured at about the same time.
 type costPair struct{ ours, theirs float64 }
 
 // ratioOfSums returns the ratio estimator of paired samples. A change of the machine's speed that affects both costs

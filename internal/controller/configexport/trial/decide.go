@@ -228,7 +228,7 @@ func (d *decider) repeatRejection() {
 
 // reportWaiting reports to the channel that there is no verdict yet, and sets the Ready condition. WaitPods only delays
 // the end of the channel's bake, and WaitProgress restarts it. WaitRoom restarts it too, and shows the user that the
-// candidate is blocked. It stands for any wait that needs the user's attention, not only for a lack of capacity.
+// candidate is blocked. WaitRoom means any wait that needs the user's attention, not only a lack of capacity.
 func (d *decider) reportWaiting(kind store.ReaderWait, format string, args ...any) {
 	d.verdict.State = store.ReaderApplying
 	d.verdict.Facts.Waiting = kind

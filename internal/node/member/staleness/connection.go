@@ -34,8 +34,8 @@ func ConnContext(ctx context.Context, _ net.Conn) context.Context {
 	return context.WithValue(ctx, connectionKey{}, &connection{openedAt: time.Now()})
 }
 
-// TakeCloseTurn gives a request's connection a turn to leave, if the member sends its clients away and the
-// connection has no turn yet. It returns true if the turn has come, so that the response must close the connection.
+// TakeCloseTurn reports whether the response must close the request's connection. While the member sends its clients
+// away, a connection's first call reserves its turn: the time at which the rate limit lets the connection close.
 func (s *Signal) TakeCloseTurn(ctx context.Context) bool {
 	latest := s.latest.Load()
 	if !latest.phase.MayBeCutOff() {

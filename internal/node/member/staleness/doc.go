@@ -13,9 +13,9 @@
 // Overloaded members take turns at being current, so a member still counts as lagging 5 s after it was stale. The
 // decision needs the peers' own word: a member behind a slow or one-way link also gets no replies, and its clients
 // must leave. Peers also say whether they reach a member that keeps up. Otherwise a member that is cut off from a
-// healthy leader would keep its clients forever beside a peer with a hung disk. A peer that is starting can't say
-// that, so a member also sends its clients away if only its peers have a leader. That rule alone would miss a one-way
-// link, on which the member still hears the leader.
+// healthy leader would keep its clients for as long as a peer's disk hangs. A peer that is starting can't say that, so
+// a member also sends its clients away if only its peers have a leader. That rule alone would miss a one-way link, on
+// which the member still receives the leader's messages.
 //
 // The package never decides whether a read is correct. Each linearizable read passes its own barrier.
 package staleness

@@ -98,7 +98,7 @@ type verdict struct {
 	isForced bool
 }
 
-// judge decides on a change. Unless it refuses the change, it adds the report's warnings.
+// judge accepts or refuses a change, by the report of its check. If it accepts, it adds the report's warnings.
 func (c *Call) judge(report lint.Report) verdict {
 	if c.refuses(report) {
 		return verdict{refusal: problem.NotApplied(&HarmError{Harms: report.Harms, Digest: report.Digest})}

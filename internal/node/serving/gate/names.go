@@ -35,7 +35,7 @@ func (c *Call) mayListFolder(namespace, layer string) bool {
 	return c.decisionOf(c.policy.DecideFor(c.caller, need)) != denied
 }
 
-// ownLayers returns those of a request's layers that a channel declares. Its stable release may not record them yet.
+// ownLayers returns the requested layers that a channel declares. Its stable release may not record them yet.
 func ownLayers(channel *config.Channel, layers string) (own rendercache.Names) {
 	i := 0
 	for layer := range strings.SplitSeq(layers, rendercache.LayerSeparator) {

@@ -23,7 +23,7 @@ type Store interface {
 type Linter struct {
 	// Files admits the parsing of written values, which no write can skip. Merges admits the merges and field warnings
 	// of writes. Starts has slots of its own, so that no writer can hold up a start, which may be a rollback. Renders
-	// wait for none of them.
+	// wait in none of these queues.
 	Files, Merges, Starts *fairqueue.Queue
 
 	store        Store

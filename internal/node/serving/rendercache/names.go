@@ -64,8 +64,8 @@ func (doc *Document) NotFoundError(required Names) error {
 // unmatchedLayers returns the layers that have no key at a revision. isFilled reports whether the render has already
 // found a key in a layer.
 //
-// The layers that a release records always count as matched. A start has judged them, and their readers can neither
-// correct them nor mark them as optional.
+// The layers that a release records always count as matched. The rollout's start has checked them, and their readers
+// can neither correct them nor mark them as optional.
 func (doc *Document) unmatchedLayers(view *config.View, revision uint64, isFilled func(layer int) bool) (set Names) {
 	for i, prefix := range doc.prefixes {
 		if isFilled(i) {

@@ -20,7 +20,7 @@ import (
 //
 // The verdict depends only on replicated state, so members agree. Wherever history ends, the render succeeds, so
 // pruning, a purge or a restore never stops a reader. A comparison with only the schema's revision would stop working
-// once that is pruned. One with the oldest readable revision could begin to fail without any write.
+// once that revision is pruned. A comparison with the oldest readable revision could begin to fail without any write.
 
 const (
 	// maxComparedChanges and maxComparedBytes limit the earlier versions of one value that a render validates.
@@ -28,7 +28,7 @@ const (
 	maxComparedBytes   = 4 << 20
 )
 
-// historyExtent changes whenever a namespace loses history, which may end a refusal.
+// historyExtent changes whenever a namespace loses history, after which a failed render may succeed.
 type historyExtent struct {
 	floor        uint64
 	archiveBytes int64
@@ -49,7 +49,8 @@ func recordViolatingKeys(keys map[string]bool) func(string, any, []document.Viol
 }
 
 // refuseNewViolations returns a *document.RenderError for the first of some keys whose rendered value has a new
-// violation. The start of a rollout has judged a release. A past revision and an explanation serve to find the cause.
+// violation. It skips a release, which the start of its rollout has checked. It also skips a past revision and an
+// explanation, because users need those to find the violation's cause.
 func (doc *Document) refuseNewViolations(w *document.Workspace, view *config.View, keys map[string]bool) error {
 	if len(keys) == 0 || doc.key.Release != 0 || doc.key.At != 0 || doc.key.Explain {
 		return nil
@@ -159,8 +160,9 @@ func (h *valueHistory) versions(key string, revision uint64, limit int) (version
 	return versions
 }
 
-// revertedBy returns the revision whose write of a source another revision takes back, or else that other revision.
-// So a failed attempt to correct an old violation can be reverted. isKnown is false if history can't tell.
+// revertedBy returns the earlier revision whose write of a source the given revision reverts, or else the given
+// revision. So a failed attempt to correct an old violation can be reverted. isKnown is false if history lacks the
+// value from before that write.
 func (h *valueHistory) revertedBy(revision uint64) (reverted uint64, isKnown bool) {
 	reverted = revision
 	for _, key := range h.sourceKeys {

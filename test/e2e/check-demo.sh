@@ -47,7 +47,7 @@ check_kube_demo() {
 	# The demo compares each output with the tutorial. These lines show that it ran every step.
 	expect 1 'raftcluster\.conclave\.dev/cfg condition met'
 	expect 1 '  pool: 32'
-	expect 1 'ConfigMap web is current\. The export rejected release .* exited with code 1 \(Error\)\. To see why its trial failed, run .kubectl .* 3 of 3 pods work\.'
+	expect 1 'ConfigMap web-prod is current\. The export rejected release .* exited with code 1 \(Error\)\. To see why its trial failed, run .kubectl .* 3 of 3 pods work\.'
 	expect 1 '  pool: 64'
 	expect 1 'Go on with: .* make kube-down'
 

@@ -81,7 +81,7 @@ var writeWays = []writeWay{
 	{command: "import $NS config --prune --yes"},
 	{command: "import $NS config --prune --yes --atomic"},
 	{command: "import $NS config --prune --dry-run"},
-	{command: "check $NS config --prune --yes"},
+	{command: "check $NS config --prune"},
 	{shape: onePut, route: "PUT " + keyRoute, body: "$VALUE"},
 	{shape: onePut, route: "PUT " + keyRoute, body: "$VALUE", isPlain: true},
 	{shape: onePut, route: "PUT " + keyRoute + "?dry-run=1", body: "$VALUE"},

@@ -87,6 +87,15 @@ func (f *layoutFixture) says(line, in, text string) bool {
 	return strings.Contains(got.out+got.err, text)
 }
 
+// refuses reports whether a command fails. A failure must have the status and the text.
+func (f *layoutFixture) refuses(line, in string, status int, text string) bool {
+	got := f.run(line, in)
+	if got.status != exitOK && (got.status != status || !strings.Contains(got.out+got.err, text)) {
+		f.t.Errorf("%s has the status %d, want 0, or %d and %q", line, got.status, status, text)
+	}
+	return got.status != exitOK
+}
+
 func (f *layoutFixture) patch(key, patch string) runResult {
 	return f.want("patch pay "+key+" - --if-match *", patch, 0, "")
 }
@@ -115,13 +124,12 @@ var pairingPlaces = map[string]struct {
 	"check: schema": {true, func(f *layoutFixture) bool {
 		f.limitPool()
 		f.write(f.key("prod"), "pool", 900)
-		got := f.try("check pay config")
-		return got.status == exitUsage && strings.Contains(got.out+got.err, "breaks its schema after the merge")
+		return f.refuses("check pay config", "", exitUsage, "breaks its schema after the merge")
 	}},
 	"import: schema": {true, func(f *layoutFixture) bool {
 		f.limitPool()
 		f.write(f.key("prod"), "pool", 900)
-		return f.says("import pay config", "", "breaks its schema after the merge")
+		return f.refuses("import pay config", "", exitUsage, "breaks its schema after the merge")
 	}},
 	"check: field warnings": {true, func(f *layoutFixture) bool {
 		f.write(f.base, "size", 4, "retries", 3)
@@ -136,12 +144,18 @@ var pairingPlaces = map[string]struct {
 		f.want("check pay config", "", 0, "channel staging would lose the section /cache")
 		return !f.says("check pay config", "", "channel prod would lose")
 	}},
-	"check: deleted overlay": {false, func(f *layoutFixture) bool {
+	"check: renamed overlay": {false, func(f *layoutFixture) bool {
 		f.check(os.Rename("config/"+f.key("prod"), "config/prod/renamed.yaml"))
+		return f.refuses("check pay config --prune", "", exitUsage, fmt.Sprintf("the file replaces %q", f.key("prod")))
+	}},
+	"check: deleted overlay": {false, func(f *layoutFixture) bool {
+		f.check(os.Remove("config/" + f.key("prod")))
+		f.save("config/prod/notes.txt", "A layer needs a key.")
 		return f.says("check pay config --prune", "", fmt.Sprintf("prod would get only the values of %q", f.base))
 	}},
 	"check: deleted base": {false, func(f *layoutFixture) bool {
-		f.check(os.Rename("config/"+f.base, "config/"+f.baseLayer+"/renamed.txt"))
+		f.check(os.Remove("config/" + f.base))
+		f.save("config/"+f.baseLayer+"/notes.txt", "A layer needs a key.")
 		return f.says("check pay config --prune", "", fmt.Sprintf("prod would get only the values of %q", f.key("prod")))
 	}},
 	"diff of two environments": {false, func(f *layoutFixture) bool {
@@ -190,7 +204,7 @@ var pairingPlaces = map[string]struct {
 	}},
 	"patch: schema": {true, func(f *layoutFixture) bool {
 		f.limitPool()
-		return strings.Contains(f.patch(f.key("prod"), `{"pool":900}`).err, "breaks its schema")
+		return f.refuses("patch pay "+f.key("prod")+" - --if-match *", `{"pool":900}`, exitUsage, "breaks its schema")
 	}},
 	"kind of a whole key": {true, func(f *layoutFixture) bool {
 		return f.says("put pay "+f.key("prod")+" -", "[1]", "is a list, but overrides an object")
@@ -205,16 +219,15 @@ var pairingPlaces = map[string]struct {
 		return f.says("render pay --channel prod --key "+f.name("prod"), "",
 			fmt.Sprintf("has a file that %q overrides and this render omits", f.name("prod")))
 	}},
-	"schema of a tree": {true, func(f *layoutFixture) bool {
+	"start: schema": {true, func(f *layoutFixture) bool {
 		f.patch(f.key("prod"), `{"pool":900}`)
 		target := "/v1/render/pay?format=tree&overlay=prod/&prefix=" + f.baseLayer + "/"
 		before, _ := f.get(target)
 		f.limitPool()
-		after, warnings := f.get(target)
-		if after != before || !strings.Contains(after, f.load("config/"+f.base)) {
+		if after, _ := f.get(target); after != before || !strings.Contains(after, f.load("config/"+f.base)) {
 			f.t.Errorf("GET %s = %q, want the unmerged files %q", target, after, before)
 		}
-		return strings.Contains(warnings, "breaks its schema after the merge")
+		return f.refuses("rollout start pay prod --dry-run", "", exitFailure, "breaks its schema after the merge")
 	}},
 	"the console's route": {false, func(f *layoutFixture) bool {
 		body, _ := f.get("/v1/pairs/pay?overlay=prod/&prefix=" + f.baseLayer + "/")

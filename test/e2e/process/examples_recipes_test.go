@@ -5,6 +5,7 @@ package process
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,18 +20,21 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
-// These commands read the file FILE once, and print its pool size.
+// These commands read the file FILE once, with the further parameters in QUERY, and print its pool size.
 const (
 	pythonCommand = `import os
 from reader import ConfigReader
-print("read", ConfigReader("pay", "live", os.environ["FILE"], print).read_once()["pool-size"])`
+reader = ConfigReader("pay", "live", os.environ["FILE"], print, query=os.getenv("QUERY", ""))
+print("read", reader.read_once()["pool-size"])`
 	nodeCommand = `import { ConfigReader } from './reader.mjs';
-const config = await new ConfigReader('pay', 'live', process.env.FILE, console.log).readOnce();
+const { FILE, QUERY } = process.env;
+const config = await new ConfigReader('pay', 'live', FILE, console.log, { query: QUERY }).readOnce();
 console.log('read', config['pool-size']);`
 	javaCommand = `package examples;
 class ConfigServer {
     public static void main(String[] args) throws Exception {
-        var reader = new ConfigReader("pay", "live", System.getenv("FILE"), System.out::println);
+        var query = System.getenv().getOrDefault("QUERY", "");
+        var reader = new ConfigReader("pay", "live", System.getenv("FILE"), System.out::println, query);
         System.out.println("read " + reader.readOnce().getProperty("pool-size"));
     }
 }`
@@ -85,6 +89,28 @@ func TestExampleReadOnceBesideAServer(t *testing.T) {
 	closed := harness.Address(t)
 	f.env = []string{"FILE=app.yaml", "CONCLAVE_ENDPOINT=http://" + closed}
 	f.runCommands(false, closed)
+}
+
+func TestExampleReadersTakeOptionalNames(t *testing.T) {
+	tier.Long(t)
+	runInParallel(t)
+	f := newExampleFixture(t, 1, buildApps(t, pythonCommand, nodeCommand, javaCommand))
+	const unusual = "eu/café 100%+.yaml" // Each reader must encode it for the header.
+	query := "QUERY=" + url.Values{"key": {"local.yaml", unusual}}.Encode()
+	for _, c := range []struct {
+		optional, output string
+		succeeds         bool
+	}{
+		{"", "status 404", false},
+		{"local.yaml", "status 404", false},
+		{"local.yaml, " + unusual, "read 1\n", true},
+		{"*", "is in no layer", true},
+	} {
+		t.Logf("CONCLAVE_OPTIONAL=%s", c.optional)
+		// Java decodes its environment by the locale.
+		f.env = []string{"FILE=app.yaml", query, "CONCLAVE_OPTIONAL=" + c.optional, "LC_ALL=C.UTF-8"}
+		f.runCommands(c.succeeds, c.output)
+	}
 }
 
 func TestExampleReadOnceGetsPastSilentMember(t *testing.T) {

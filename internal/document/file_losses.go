@@ -165,5 +165,6 @@ func (w *Workspace) NeedsProfile(source Part) bool {
 	if err := f.parse(&source); err != nil {
 		return false
 	}
+	f.chooseConditionRules()
 	return slices.ContainsFunc(f.Documents, tree.IsConditional)
 }

@@ -35,6 +35,7 @@ func TestLostFieldsNamesEachAccident(t *testing.T) {
 func TestNeedsProfileRequiresACondition(t *testing.T) {
 	for text, want := range map[string]bool{
 		"a: 1\n---\nspring.config.activate.on-profile: prod\na: 2\n": true,
+		"a: 1\n---\nspring.config.activate.onProfile: prod\na: 2\n":  true,
 		"a: 1\n---\na: 2\n": false,
 		"a: 1\n":            false,
 	} {

@@ -30,6 +30,9 @@ func TestRenderFileMergesAsTheReaderWould(t *testing.T) {
 		{files("a.yml", "a: 1\n---\n"+condition+"onProfile: prod\na: 2\n"), dev, "a=1\n"},
 		{files("a.properties", "a=1\n#---\n"+condition+"on-profile=dev\n"+condition+"on-profile=prod\na=2\n"),
 			dev, "a=1\n"},
+		// A file of one document keeps its condition, which the program then applies.
+		{files("a.yml", condition+"on-cloud-platform: heroku\na: 1\n", "b.yml", "a: 2\n"), fileOptions{},
+			condition + "on-cloud-platform: heroku\na: 2\n"},
 		{files("a.yml", "db: {a: 1}\npw: x\n", "b.yml", "db:\npw:\n"), dev, "db.a=1\npw=\n"},
 		{files("a.yml", "max-size: 5\n", "b.yml", "maxSize: 50\n"), dev, "max-size=50\nmaxSize=50\n"},
 		{files("a.yml", "a: 1\n", "b.yml", "volumes:\n  store:\n"), fileOptions{}, "a: 1\nvolumes:\n  store:\n"},

@@ -45,7 +45,7 @@ func (f *fileMerge) selectDocuments() (active []*tree.Document, err error) {
 			continue
 		}
 		if platform := doc.ActivationValues(springboot.OnPlatform); len(platform) > 0 {
-			return nil, platform[0].Errorf("only the program knows its cloud platform; use on-profile instead")
+			return nil, platformError(platform[0])
 		}
 		// A condition that stayed in the merged file would apply to all of its fields.
 		doc.Root.Remove(doc.AllConditions())
@@ -54,16 +54,23 @@ func (f *fileMerge) selectDocuments() (active []*tree.Document, err error) {
 	return active, nil
 }
 
+// platformError refuses a document with on-cloud-platform.
+func platformError(condition *tree.Node) error {
+	return condition.Errorf("only the program knows its cloud platform; use on-profile instead")
+}
+
 // checkNeedsNoProfile returns an error if a document has a condition, which only a profile can decide. It also refuses
 // a file of several Kubernetes manifests. Those are no sections of one file, and a merge would destroy them.
 func (f *fileMerge) checkNeedsNoProfile() error {
 	for i, doc := range f.Documents {
-		conditions := doc.AllConditions()
+		conditions, platform := doc.AllConditions(), doc.ActivationValues(springboot.OnPlatform)
 		switch isLater := !f.isFirstOfSource(i); {
 		case len(conditions) > 0 && isLater:
 			return doc.Root.Errorf("another document starts here; select among them with profile, such as prod or default")
 		case len(conditions) > 0:
 			return conditions[0].Errorf("the document depends on a profile; set profile, such as prod or default")
+		case len(platform) > 0 && !f.isOnlyOfSource(i):
+			return platformError(platform[0])
 		case isLater && doc.Root.Member("apiVersion") != nil && doc.Root.Member("kind") != nil:
 			return doc.Root.Errorf("another manifest starts here; read the file from one layer without a format, or split it")
 		}
@@ -74,6 +81,11 @@ func (f *fileMerge) checkNeedsNoProfile() error {
 // isFirstOfSource reports whether f.documents[i] is the first document of its source file.
 func (f *fileMerge) isFirstOfSource(i int) bool {
 	return i == 0 || f.Documents[i].Source != f.Documents[i-1].Source
+}
+
+// isOnlyOfSource reports whether f.Documents[i] is the only document of its source file.
+func (f *fileMerge) isOnlyOfSource(i int) bool {
+	return f.isFirstOfSource(i) && (i+1 == len(f.Documents) || f.isFirstOfSource(i+1))
 }
 
 // isActive reports whether the document has no condition, or any of its expressions matches the active profiles. An
@@ -277,7 +289,7 @@ func DecodeProfile(value []byte, mediaType, profile string) (any, error) {
 //   - The exact rules recognize only the exact name on-profile, and use every repetition of it.
 //   - Spring Boot's rules accept other spellings, and use only the last repetition.
 func (f *fileMerge) chooseConditionRules() {
-	for _, doc := range f.Documents {
+	for i, doc := range f.Documents {
 		if !docmodel.HasProfiles(doc.Format) {
 			continue
 		}
@@ -285,9 +297,10 @@ func (f *fileMerge) chooseConditionRules() {
 		if !rulesDiffer {
 			continue
 		}
-		if f.options.Profile == "" {
-			// Without a profile, selectDocuments refuses a document with a condition. Spring Boot's rules may find a condition
-			// that the exact rules miss, so keep the exact rules: a render that worked must still work.
+		if f.options.Profile == "" && f.isOnlyOfSource(i) {
+			// Without a profile, selectDocuments refuses a document with a condition. Spring Boot's rules may find a
+			// condition that the exact rules miss. Released versions render such a file if it has only one document,
+			// so keep the exact rules for it.
 			f.warn(condition, "the document depends on a profile, but the result has its fields; set profile, such as prod or default")
 			continue
 		}

@@ -46,6 +46,19 @@ func TestRenderFailsForUnmatchedName(t *testing.T) {
 	}
 }
 
+func TestRenderFailsForOverlayThatCutsAFolderName(t *testing.T) {
+	a := newAPI(t, nil)
+	a.putTogether(map[string]string{"base/host": "localhost", "production/host": "db.prod", "eu-host": "db.eu"})
+	const render = "/v1/render/pay?prefix=base/&overlay="
+	for _, query := range []string{"prod", "prod&format=tree", "prod&format=env"} {
+		got := a.do(getOf(render + query))
+		got.wantProblem(t, 404, "key_not_found")
+		got.wantText(t, `overlay \"prod\" matches no key`)
+	}
+	a.all(getOf(render + "production"))
+	a.do(getOf(render+"eu-")).wantText(t, `{"host":"db.eu"}`)
+}
+
 func TestLongPollWaitsForFirstKeyOfOverlay(t *testing.T) {
 	for _, query := range []string{"", "&key=app.yaml"} {
 		bubble.Test(t, func(t *testing.T) {

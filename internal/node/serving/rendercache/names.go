@@ -5,6 +5,8 @@ import (
 	"math/bits"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/conclave-dev/conclave/internal/document"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -68,10 +70,11 @@ func (doc *Document) NotFoundError(required Names) error {
 // correct them nor mark them as optional.
 func (doc *Document) unmatchedLayers(view *config.View, revision uint64, isFilled func(layer int) bool) (set Names) {
 	for i, prefix := range doc.prefixes {
-		if isFilled(i) {
+		mayBeCut := doc.mayCutFolderName(i)
+		if isFilled(i) && !mayBeCut {
 			continue
 		}
-		if doc.sourceKeys != nil {
+		if doc.sourceKeys != nil || mayBeCut {
 			prefix = AsFolder(prefix)
 			if mayHaveKeys(view, doc.key.Namespace, prefix, revision) {
 				continue
@@ -82,6 +85,13 @@ func (doc *Document) unmatchedLayers(view *config.View, revision uint64, isFille
 		}
 	}
 	return set
+}
+
+// mayCutFolderName reports whether a layer is an overlay of a folder, and ends in a letter or digit. Such an overlay
+// must be a folder too. Otherwise "prod" would match production/app.yaml as uction/app.yaml, and override nothing.
+func (doc *Document) mayCutFolderName(layer int) bool {
+	last, _ := utf8.DecodeLastRuneInString(doc.prefixes[layer])
+	return strings.HasSuffix(doc.prefixes[0], "/") && (unicode.IsLetter(last) || unicode.IsDigit(last))
 }
 
 // mayHaveKeys reports whether a folder has a key, or can't be listed.

@@ -77,11 +77,19 @@ func DescribeRendered(value any, violation Violation) string {
 	if text, _ := jsonpointer.ValueAt(value, violation.InstancePointer).(string); yamlscalar.IsZeroPadded(text) {
 		step = "conversion"
 		remedy = "a number with a leading zero becomes text, so omit the zero, or write 0o for octal"
+	} else if IsAtQuotedLiteral(value, violation) {
+		remedy = "the value is text; remove its quotes, or for a property or variable, add the field to the base"
 	}
 	violation = violation.WithoutNames()
 	keyword := cmp.Or(lastSegment(violation.SchemaPointer), "schema")
 	return fmt.Sprintf("%s after the %s at %.100s (%.30s); %s",
 		warnSchema, step, strconv.QuoteToASCII(violation.InstancePointer), keyword, remedy)
+}
+
+// IsAtQuotedLiteral reports whether a violation is the wrong type of a text that spells a number or a boolean.
+func IsAtQuotedLiteral(value any, v Violation) bool {
+	text, _ := jsonpointer.ValueAt(value, v.InstancePointer).(string)
+	return v.Keyword == "type" && (text == "true" || text == "false" || tree.JSONNumber.MatchString(text))
 }
 
 const warnSchema = "breaks its schema"

@@ -134,3 +134,20 @@ func TestRenderValidatesAConvertedNumber(t *testing.T) {
 		})
 	}
 }
+
+func TestRenderAsTextTakesAVariableThatTheBaseLacks(t *testing.T) {
+	a := newAPI(t, nil)
+	a.all(yamlOf("common/app.yaml", "log: info"), commonSchema, upload("prod/app.properties", "text/plain", "pool=5\n"))
+	const files = "&key=app.yaml&key=app.properties&format="
+	a.do(commonRender(files+"properties")).want(t, 200, "log=info\npool=5\n")
+	a.all(commonRender(files + "env"))
+
+	// JSON would have the string "5", until the base gives the field its type.
+	got := a.do(commonRender(files + "json"))
+	got.wantProblem(t, 409, "render_conflict")
+	got.wantText(t, "add the field to the base")
+	a.all(yamlOf("common/app.yaml", "{log: info, pool: 1}"), commonRender(files+"json"))
+
+	a.all(upload("prod/app.properties", "text/plain", "pool=many\n"))
+	a.do(commonRender(files+"properties")).wantProblem(t, 409, "render_conflict")
+}

@@ -16,11 +16,17 @@ func TestCheckAppliesTheAPIServersRuleForNames(t *testing.T) {
 	check("metadata: {generateName: pay-}, ", exitOK, "valid")
 }
 
-func TestCheckWarnsOfABlankedValue(t *testing.T) {
+func TestCheckPredictsImportOfABlankedValue(t *testing.T) {
 	g := newAPIFixture(t)
 	g.want("put shop app/password --value example", "", 0, "")
 	g.saveConfig(map[string]string{"password": "\n"})
-	g.want("check"+gateFlags, "", exitOK, "config/password: the value would be empty")
+	g.want("check"+gateFlags, "", exitUsage, "config/password: the value would be empty")
+	g.want("import"+gateFlags, "", exitUsage, "an empty file would replace")
+
+	// The operator writes such a value.
+	const set = `{apiVersion: conclave.dev/v1, kind: ConfigSet, metadata: {name: app},
+  spec: {cluster: {name: cfg}, prefix: app/, data: {password: ""}}}`
+	g.want("check shop -", set, exitOK, "the value would be empty")
 }
 
 func TestCheckNamesMissingDirectory(t *testing.T) {

@@ -74,7 +74,9 @@ func (p *prediction) checkFiles() []value {
 		}
 		p.checkFile(stored, file)
 		becomesBlank := stored != nil && !isBlank(stored.Value) && isBlank(file.Value)
-		if becomesBlank && document.FileFormat(file.Part) == "" {
+		if !p.in.HasManifests && command.EmptiesValue(p.store.entries[file.Key], file.Part) { // Only import refuses this.
+			p.add(Error, file.Key, "%s: the value would be empty, so the import needs --force; check what produced it", file.Name)
+		} else if becomesBlank && document.FileFormat(file.Part) == "" {
 			p.add(Advice, file.Key, "%s: the value would be empty; unless you meant that, check what produced the value", file.Name)
 		}
 		if !p.broken[file.Key] { // A violation would only repeat the syntax error.

@@ -67,6 +67,38 @@ func TestEmptyStoreIsRebuiltFromDirectory(t *testing.T) {
 	g.want("rollout start pay prod --now", "", 0, "completed")
 }
 
+func TestImportAndCheckPassARevert(t *testing.T) {
+	for name, c := range map[string]struct{ before, after string }{
+		"app.yaml": {"", "a: 1\n"}, "blocked.txt": {"", "10.0.0.1\n"}, "app.env": {"A=1\nB\n", "A=2\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := newAPIFixture(t)
+			commit := func(files fileTree, status int) {
+				t.Helper()
+				g.check(os.RemoveAll("config"))
+				g.saveConfig(files)
+				g.want("check"+gateFlags, "", status, "")
+				g.want("import"+gateFlags+" --dry-run", "", status, "")
+				g.want("import"+gateFlags, "", status, "")
+			}
+			commit(fileTree{name: c.before, "other": "1"}, exitOK)
+			commit(fileTree{name: c.after, "other": "1", "added": "1"}, exitOK)
+			commit(fileTree{name: c.after, "other": "2", "added": "1"}, exitOK)
+			commit(fileTree{name: c.before, "other": "3"}, exitUsage) // No revert gives other that value.
+			commit(fileTree{name: c.before}, exitUsage)
+			commit(fileTree{name: c.before, "other": "2"}, exitOK)
+			if got := g.want("get shop app/"+name, "", exitOK, "").out; got != c.before {
+				t.Errorf("get %s = %q, want %q", name, got, c.before)
+			}
+
+			// After two changes, the first value is a slip again.
+			commit(fileTree{name: c.after}, exitOK)
+			commit(fileTree{name: c.after + "# more\n"}, exitOK)
+			commit(fileTree{name: c.before}, exitUsage)
+		})
+	}
+}
+
 func TestForcedStartKeepsItsReason(t *testing.T) {
 	g := newAPIFixture(t)
 	g.want("put pay base/a --value 1", "", 0, "")

@@ -69,7 +69,7 @@ func TestEmptyStoreIsRebuiltFromDirectory(t *testing.T) {
 
 func TestImportAndCheckPassARevert(t *testing.T) {
 	for name, c := range map[string]struct{ before, after string }{
-		"app.yaml": {"", "a: 1\n"}, "blocked.txt": {"", "10.0.0.1\n"}, "app.env": {"A=1\nB\n", "A=2\n"},
+		"app.yaml": {"", "a: 1\n"}, "blocked.txt": {"", "10.0.0.1\n"}, "app.json": {`{"a": 1,}`, `{"a": 2}`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := newAPIFixture(t)
@@ -93,7 +93,7 @@ func TestImportAndCheckPassARevert(t *testing.T) {
 
 			// After two changes, the first value is a slip again.
 			commit(fileTree{name: c.after}, exitOK)
-			commit(fileTree{name: c.after + "# more\n"}, exitOK)
+			commit(fileTree{name: c.after + "\n"}, exitOK)
 			commit(fileTree{name: c.before}, exitUsage)
 		})
 	}

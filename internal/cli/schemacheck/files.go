@@ -74,8 +74,10 @@ func (p *prediction) checkFiles() []value {
 		}
 		p.checkFile(stored, file)
 		becomesBlank := stored != nil && !isBlank(stored.Value) && isBlank(file.Value)
-		if !p.in.HasManifests && command.EmptiesValue(p.store.entries[file.Key], file.Part) { // Only import refuses this.
-			p.add(Error, file.Key, "%s: the value would be empty, so the import needs --force; check what produced it", file.Name)
+		// Import refuses an empty file over a value, but the operator doesn't.
+		if !p.in.HasManifests && command.EmptiesValue(p.store.entries[file.Key], file.Part) {
+			p.add(Error, file.Key, "%s: the value would be empty, so the import needs --force; check what produced it",
+				file.Name)
 		} else if becomesBlank && document.FileFormat(file.Part) == "" {
 			p.add(Advice, file.Key, "%s: the value would be empty; unless you meant that, check what produced the value", file.Name)
 		}

@@ -139,7 +139,8 @@ func (h *valueHistory) refuseNewViolation() error {
 			return err
 		}
 		if added := current.addedSince(earlier, h.doc.key); added != nil {
-			reason := fmt.Sprintf("%s. Revision %d caused that, by changing %q. To accept the value, set the schema again",
+			reason := fmt.Sprintf(
+				"%s. Revision %d caused that, by changing %q. To accept the value, set the schema again",
 				document.DescribeRendered(current.value, *added), changed.ModRevision, changed.Key)
 			return &document.RenderError{Keys: []string{h.key}, Reason: reason}
 		}

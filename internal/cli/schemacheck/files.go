@@ -74,7 +74,11 @@ func (p *prediction) checkFiles() []value {
 		}
 		p.checkFile(stored, file)
 		becomesBlank := stored != nil && !isBlank(stored.Value) && isBlank(file.Value)
-		if becomesBlank && document.FileFormat(file.Part) == "" {
+		// Import refuses an empty file over a value, but the operator doesn't.
+		if !p.in.HasManifests && command.EmptiesValue(p.store.entries[file.Key], file.Part) {
+			p.add(Error, file.Key, "%s: the value would be empty, so the import needs --force; check what produced it",
+				file.Name)
+		} else if becomesBlank && document.FileFormat(file.Part) == "" {
 			p.add(Advice, file.Key, "%s: the value would be empty; unless you meant that, check what produced the value", file.Name)
 		}
 		if !p.broken[file.Key] { // A violation would only repeat the syntax error.

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"context"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -9,13 +10,15 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// goBackAfterOpenBake upgrades while a protected Deployment bakes, and goes back. It uses the release's command line
-// throughout.
+// goBackAfterOpenBake follows the changelog's checklist and its way back, with ConfigSets, exports, an import and a
+// protected Deployment. That Deployment bakes during the upgrade. It uses the release's command line throughout.
 func (s *suite) goBackAfterOpenBake(t *testing.T) {
 	s.loadWeb(t)
 	u := s.installRelease(t)
 	u.deployProtected("v1", "good")
-	u.applyProtected("v2", "better", "150s")
+	u.installImporter()
+	u.followChecklist()
+	u.applyProtected("v2", "better", "6m")
 	u.awaitProtectedMode("better")
 	u.awaitField("configset/web", ".status.conditions", "Baking")
 	var before string
@@ -23,12 +26,16 @@ func (s *suite) goBackAfterOpenBake(t *testing.T) {
 		before = u.protectedContainers()
 		return len(strings.Fields(before)) == 1, before
 	})
-	u.upgradeChart()
+	w := u.upgradeUnderLoad()
 	conditions := u.ctl("get", "configset/web", "--output=jsonpath={.status.conditions}")
 	if !strings.Contains(conditions, "Baking") {
 		t.Fatalf("after the upgrade, the ConfigSet has the conditions %s, want an open bake", conditions)
 	}
-	u.releasedCLI("", "wait", "configset/web", "-n", u.namespace)
+	s.expectNoFailedRequest(t, "upgrade from "+u.from.Version, w.stop(t))
+	u.expectChecklistSufficed()
+	u.useNewFields()
+	u.share("second")
+	u.awaitVerdict("web")
 	if after := u.protectedContainers(); after != before {
 		t.Errorf("the upgrade changed the protected containers from %q to %q", before, after)
 	}
@@ -36,7 +43,12 @@ func (s *suite) goBackAfterOpenBake(t *testing.T) {
 	u.patch(`{"store": {"namespaces": [{"name": "pay", "rules": [{"who": ["anonymous"], "may": ["read"], "keys": ["db/"]}]}]}}`)
 	u.awaitReason(v1.ConditionStoreConfigured, v1.ReasonSettingsApplied, "")
 
+	u.prepareWayBack()
 	u.expectDeployStaysFinished("the rollback", u.goBack)
+	u.awaitResourcesReady()
+	// The release's operator must remove this finalizer, or it would block the resource's deletion after an uninstall.
+	u.awaitFieldWithout("configchannel/shared", ".metadata.finalizers", v1.FinalizerChannel)
+	u.share("third")
 	u.expect(0, "", "GET /v1/kv/pay/db/url", "", "200")
 	u.expect(1, "", "GET /v1/kv/pay/other", "", "401")
 	u.deployProtected("v2", "good")
@@ -53,16 +65,30 @@ func (u *installation) deleteProtected() {
 // releasedCLI runs the release's command line, and returns its output.
 func (u *installation) releasedCLI(stdin string, args ...string) string {
 	u.t.Helper()
-	output, err := u.try(u.t.Context(), stdin, filepath.Join(filepath.Dir(u.chart), "conclave"), args...)
+	output, err := u.try(u.t.Context(), stdin, u.releasedProgram(), args...)
 	u.must(err)
 	return output
+}
+
+func (u *installation) releasedProgram() string {
+	return filepath.Join(filepath.Dir(u.chart), "conclave")
+}
+
+// awaitVerdict runs the release's conclave wait for a ConfigSet. That may take longer than commandTimeout.
+func (u *installation) awaitVerdict(set string) {
+	u.t.Helper()
+	wait := exec.CommandContext(u.t.Context(), u.releasedProgram(),
+		"wait", "configset/"+set, "-n", u.namespace, "--timeout", exportTimeout.String())
+	if output, err := wait.CombinedOutput(); err != nil {
+		u.t.Fatalf("%s: %v\n%s", wait, err, output)
+	}
 }
 
 // deployProtected deploys an image of the web program with a mode, and waits until its pod answers with that mode.
 func (u *installation) deployProtected(tag, mode string) {
 	u.t.Helper()
 	u.applyProtected(tag, mode, "10s")
-	u.releasedCLI("", "wait", "configset/web", "-n", u.namespace)
+	u.awaitVerdict("web")
 	u.awaitProtectedMode(mode)
 }
 
@@ -99,5 +125,5 @@ func (u *installation) expectDeployStaysFinished(name string, step func()) {
 	if after := describe(); after != before {
 		u.t.Errorf("%s changed the protected deploy from %q to %q", name, before, after)
 	}
-	u.releasedCLI("", "wait", "configset/web", "-n", u.namespace)
+	u.awaitVerdict("web")
 }

@@ -302,8 +302,9 @@ func (u *installation) applications() string {
 	var pods corev1.PodList
 	u.must(u.client.List(u.t.Context(), &pods, client.InNamespace(u.namespace)))
 	var text strings.Builder
+	names := []string{"app", "reader", "runner", "staged", "exported", "cart"}
 	for _, pod := range pods.Items {
-		if !slices.Contains([]string{"app", "reader", "runner", "staged", "exported"}, pod.Labels["app.kubernetes.io/name"]) {
+		if !slices.Contains(names, pod.Labels["app.kubernetes.io/name"]) {
 			continue
 		}
 		for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {

@@ -180,6 +180,26 @@ func TestRenderTreeKeepsUnconditionalDocuments(t *testing.T) {
 	}
 }
 
+func TestRenderTreeKeepsFileOfOneLayer(t *testing.T) {
+	for name, text := range map[string]string{
+		"comments.json": "\ufeff{\r\n // c\r\n \"z\": 1,  \"a\": 0.10,\r\n}", "logo.bin": "\xff\x00\xfe",
+		"broken.yaml": "a: [\n", "nulls.yaml": "# c\nx:\ny: null\n",
+	} {
+		for _, folder := range []string{"base/", "prod/"} {
+			layers := []document.Layer{{Prefix: "base/"}, {Prefix: "prod/"}}
+			for i := range layers {
+				if layers[i].Prefix == folder {
+					layers[i].Parts = []document.Part{{Key: folder + name, Value: []byte(text)}}
+				}
+			}
+			got, err := new(document.Workspace).RenderTree(layers, fileOptions{})
+			if err != nil || !strings.Contains(string(got.Bytes), "\x00"+text+"\x00") {
+				t.Errorf("RenderTree of %s = %q, %v; want the file %q", folder+name, got.Bytes, err, text)
+			}
+		}
+	}
+}
+
 func TestRenderTreeWarnsOfReplacedLines(t *testing.T) {
 	for base, want := range map[string]int{"one": 0, "one\n": 0, "one\ntwo": 1} {
 		layers := []document.Layer{

@@ -388,12 +388,16 @@ func TestRolloutIgnoresOldGroupOfMovedExport(t *testing.T) {
 func TestRolloutJudgesNewestRequestOfExport(t *testing.T) {
 	for _, c := range []struct {
 		kind, oldName, brokenLayers string
+		oldReportsAgain             bool
 		want                        config.RolloutState
 	}{
-		{"export", "web", "app/old/", config.RolloutCompleted},
-		{"export", "web", "app/new/", config.RolloutWithdrawn},
-		{"export", "other", "app/old/", config.RolloutWithdrawn},
-		{"agent", "web", "app/old/", config.RolloutWithdrawn}, // A program may read both documents.
+		{"export", "web", "app/old/", false, config.RolloutCompleted},
+		{"export", "web", "app/new/", false, config.RolloutWithdrawn},
+		// Two operators overlap, or the old request's report arrives late. Both requests then count.
+		{"export", "web", "app/old/", true, config.RolloutWithdrawn},
+		{"export", "web", "app/new/", true, config.RolloutWithdrawn},
+		{"export", "other", "app/old/", false, config.RolloutWithdrawn},
+		{"agent", "web", "app/old/", false, config.RolloutWithdrawn}, // A program may read both documents.
 	} {
 		f := newFleet(config.StepOne, 100)
 		f.effects[c.brokenLayers] = rollout.Broken
@@ -404,6 +408,10 @@ func TestRolloutJudgesNewestRequestOfExport(t *testing.T) {
 			f.deliver(r)
 		}
 		report(c.oldName, "app/old/")
+		if c.oldReportsAgain {
+			report("web", "app/new/")
+			report(c.oldName, "app/old/")
+		}
 		for i := 0; i < 200 && f.running(); i++ {
 			report("web", "app/new/")
 			f.apply(f.decide())

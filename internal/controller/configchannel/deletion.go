@@ -96,7 +96,9 @@ func attemptDeletion(
 		return decision.Unclaimed, decision.ConditionReason{}, nil
 	}
 	r := &deletionReconciler{driver: d, deletion: decision.Deletion{Resource: resource, Now: time.Now()}}
-	if len(writers) > 0 {
+	// The ConfigChannel of a removed entry has already waited, before its ConfigSet deleted it.
+	r.deletion.LostOwner = configsync.OwningSet(resource) != "" && resource.Annotations[v1.AnnotationRetiredTime] == ""
+	if len(writers) > 0 || r.deletion.LostOwner {
 		r.deletion.Grace = configsync.CommitPeriods * d.Period
 	}
 	err = r.deleteIfDue(ctx)

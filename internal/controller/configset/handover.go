@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -97,6 +98,40 @@ func release(child client.Object, set *v1.ConfigSet) {
 	child.SetManagedFields(slices.DeleteFunc(child.GetManagedFields(), func(entry metav1.ManagedFieldsEntry) bool {
 		return entry.Manager == configsync.FieldManager && entry.Subresource == ""
 	}))
+}
+
+// protectAppliedChildren keeps a finalizer on a ConfigSet with environments. When the ConfigSet is deleted, it releases
+// the children that a deploy tool has applied, and removes the finalizer at once.
+//
+// A takeover may also rename the ConfigSet. Its revert then applies the hand-written manifests to the children, and
+// prunes their owner, so the garbage collector would delete what git has just restored.
+func protectAppliedChildren(ctx context.Context, d *configsync.Driver, set *v1.ConfigSet) error {
+	isDeleted := set.DeletionTimestamp != nil
+	if isDeleted && slices.Contains(set.Finalizers, v1.FinalizerEnvironments) {
+		for _, list := range []client.ObjectList{new(v1.ConfigExportList), new(v1.ConfigChannelList)} {
+			if err := releaseApplied(ctx, d, set, list); err != nil {
+				return err
+			}
+		}
+	}
+	return setFinalizer(ctx, d.Client, set, v1.FinalizerEnvironments, !isDeleted && len(set.Spec.Environments) > 0)
+}
+
+// releaseApplied releases a ConfigSet's children of one kind that a deploy tool has applied. It asks the API server,
+// because that apply comes just before the prune.
+func releaseApplied(ctx context.Context, d *configsync.Driver, set *v1.ConfigSet, list client.ObjectList) error {
+	if err := d.Untracked().List(ctx, list, client.InNamespace(set.Namespace)); err != nil {
+		return client.IgnoreNotFound(err) // An uninstall has deleted the CRD.
+	}
+	return meta.EachListItem(list, func(item runtime.Object) error {
+		live := item.(client.Object)
+		if !metav1.IsControlledBy(live, set) || !isApplied(live) {
+			return nil
+		}
+		updated := cloneChild(live)
+		release(updated, set)
+		return client.IgnoreNotFound(d.Client.Patch(ctx, updated, configsync.OptimisticPatch(live)))
+	})
 }
 
 // retireChildren deletes or releases the children that the spec no longer declares.

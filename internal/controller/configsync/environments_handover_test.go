@@ -11,6 +11,7 @@ import (
 	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	store "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness/tier"
 )
 
@@ -143,4 +144,43 @@ func TestEnvironmentOfAnotherConfigSet(t *testing.T) {
 		eventually(t, "name:new", func() string { return s.field(s.resource(kind, "live"), "metadata.ownerReferences") })
 	}
 	s.equal("the last rollout after the rename", s.lastRollout("live"), rollout)
+}
+
+// TestEnvironmentsOutliveRenamedConfigSet deletes the children itself, because envtest has no garbage collector.
+func TestEnvironmentsOutliveRenamedConfigSet(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
+	s.operate(25*quick, false) // With this period, a channel waits 20 s for its next owner.
+	const spec = "prefix: web/, data: {base/a: b}, " +
+		"environments: [{name: qa, channel: {name: qa}}, {name: prod, channel: {name: prod}, export: {name: prod}}]"
+	qa, prod := s.resource(v1.KindConfigChannel, "qa"), s.resource(v1.KindConfigChannel, "prod")
+	export := s.resource(v1.KindConfigExport, "prod")
+
+	// Argo CD prunes the old ConfigSet before it creates the new one.
+	old := s.deliver("old", spec)
+	rollout := s.lastRollout("qa")
+	// A new leader would delay the deletion too.
+	eventually(t, `incomplete: ""`, func() string {
+		page, err := s.store.Readers(t.Context(), s.pay, store.ReadersOptions{Prefix: "web/", Channel: "qa"})
+		must(t, err)
+		return fmt.Sprintf("incomplete: %q", page.Incomplete)
+	})
+	s.remove(old)
+	s.remove(export)
+	s.remove(prod)
+	s.remove(qa)
+	renamed := s.deliver("new", spec)
+	s.equal("the last rollout after the rename", s.lastRollout("qa"), rollout)
+
+	// A revert applies hand-written manifests for prod, and then prunes the ConfigSet.
+	s.apply(s.pay, s.manifest("ConfigChannel", "prod", "prefix: web/, layers: [web/base/, web/prod/], after: qa"))
+	s.export(s.pay, "prod", "source: {channel: prod}, format: Tree")
+	s.remove(renamed)
+	s.equal("the owners of the applied ConfigChannel", s.field(prod, "metadata.ownerReferences"), "<nil>")
+	s.equal("the owners of the applied ConfigExport", s.field(export, "metadata.ownerReferences"), "<nil>")
+	s.equal("the other child has its owner", strings.Contains(s.field(qa, "metadata.ownerReferences"), "name:new"), true)
+
+	// Without a next owner, the channel goes after all.
+	s.remove(qa)
+	eventually(t, "no_channel", func() string { return s.lastRollout("qa") })
 }

@@ -3,6 +3,7 @@ package namespaces
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,7 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -25,8 +25,12 @@ const (
 	pageSize = 50
 )
 
-// finalizerByKind has the finalizers that the operator puts on users' resources.
-var finalizerByKind = map[string]string{"ConfigSet": v1.FinalizerKeys, "ConfigChannel": v1.FinalizerChannel}
+// finalizedKinds are the users' resources on which the operator puts finalizers.
+var finalizedKinds = []string{v1.KindConfigSet, v1.KindConfigChannel}
+
+func isOwnFinalizer(name string) bool {
+	return name == v1.FinalizerKeys || name == v1.FinalizerEnvironments || name == v1.FinalizerChannel
+}
 
 // FinalizerGuard removes the operator's finalizers from the resources of a deleted namespace.
 //
@@ -48,7 +52,7 @@ func (g *FinalizerGuard) Start(ctx context.Context) error {
 	var running sync.WaitGroup
 	for _, namespace := range g.Namespaces {
 		changed := make(chan struct{}, 1)
-		for kind := range finalizerByKind {
+		for _, kind := range finalizedKinds {
 			watch := func(ctx context.Context) { g.watch(ctx, namespace, kind, changed) }
 			running.Go(func() { wait.NonSlidingUntilWithContext(ctx, watch, maxSyncInterval) })
 		}
@@ -142,7 +146,7 @@ func (g *FinalizerGuard) Sync(ctx context.Context, namespace string) error {
 // listWithFinalizer returns the resources of a namespace that have a finalizer of the operator.
 func (g *FinalizerGuard) listWithFinalizer(ctx context.Context, namespace string) ([]client.Object, error) {
 	var found []client.Object
-	for kind, finalizer := range finalizerByKind {
+	for _, kind := range finalizedKinds {
 		next := ""
 		for {
 			page := metadataList(kind)
@@ -151,7 +155,7 @@ func (g *FinalizerGuard) listWithFinalizer(ctx context.Context, namespace string
 				return nil, err
 			}
 			for _, resource := range page.Items {
-				if controllerutil.ContainsFinalizer(&resource, finalizer) {
+				if slices.ContainsFunc(resource.Finalizers, isOwnFinalizer) {
 					// removeFinalizers needs the kind. It doesn't need the large fields, so drop them to save
 					// memory.
 					resource.SetGroupVersionKind(v1.GroupVersion.WithKind(kind))
@@ -173,7 +177,7 @@ func (g *FinalizerGuard) removeFinalizers(ctx context.Context, resources []clien
 	for _, resource := range resources {
 		kind := resource.GetObjectKind().GroupVersionKind().Kind
 		freed := resource.DeepCopyObject().(client.Object)
-		controllerutil.RemoveFinalizer(freed, finalizerByKind[kind])
+		freed.SetFinalizers(slices.DeleteFunc(freed.GetFinalizers(), isOwnFinalizer))
 		patch := client.MergeFromWithOptions(resource, client.MergeFromWithOptimisticLock{})
 		if err := g.Client.Patch(ctx, freed, patch); client.IgnoreNotFound(err) != nil {
 			return fmt.Errorf("remove the finalizer of %s %s: %w", kind, resource.GetName(), err)

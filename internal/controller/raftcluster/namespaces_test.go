@@ -162,7 +162,8 @@ func TestFinalizerGuardReleasesItsRole(t *testing.T) {
 	i.must(err)
 	guard := &namespaces.FinalizerGuard{Client: api, RoleName: "rel-conclave-finalizer"}
 	const foreign = "example.test/other"
-	for namespace, wantOnSet := range map[string][]string{"deleted": {foreign}, "unwatched": {v1.FinalizerKeys, foreign}} {
+	finalizers := []string{v1.FinalizerKeys, v1.FinalizerEnvironments, foreign}
+	for namespace, wantOnSet := range map[string][]string{"deleted": {foreign}, "unwatched": finalizers} {
 		expect := func(object client.Object, want ...string) {
 			t.Helper()
 			harness.Await(t, fmt.Sprintf("finalizers of %T in %s", object, namespace), func() error {
@@ -178,7 +179,7 @@ func TestFinalizerGuardReleasesItsRole(t *testing.T) {
 		role := &rbacv1.Role{ObjectMeta: metaOf(namespace, guard.RoleName)}
 		binding := &rbacv1.RoleBinding{ObjectMeta: metaOf(namespace, guard.RoleName)}
 		expect(role)
-		set := i.createConfigSet(namespace, v1.FinalizerKeys, foreign)
+		set := i.createConfigSet(namespace, slices.Clone(finalizers)...)
 		expect(role, "conclave.dev/remove-finalizers")
 
 		if namespace == "deleted" {

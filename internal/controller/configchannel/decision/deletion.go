@@ -24,8 +24,10 @@ type Deletion struct {
 
 	Now time.Time
 	// Grace is how long after the deletion a ConfigSet may still take the channel over for an environment. It is 0 if
-	// no ConfigSet writes the channel's keys.
+	// no ConfigSet writes the channel's keys, unless LostOwner is set.
 	Grace time.Duration
+	// LostOwner is set if the ConfigChannel is an environment's, and goes with its ConfigSet.
+	LostOwner bool
 }
 
 // DeletionOutcome is the decision about the channel of a deleted ConfigChannel.
@@ -81,9 +83,10 @@ func (d *Deletion) deadline() time.Time {
 
 // awaitsCommit reports whether Grace is still running. A deploy tool may prune a ConfigChannel and its export just
 // before it applies their successors. A spec that asks for the deletion doesn't wait, so that a reinstall can follow.
+// An environment's spec always asks for it, but Argo CD renames a ConfigSet by deleting the old one first.
 func (d *Deletion) awaitsCommit() bool {
 	end := d.Resource.DeletionTimestamp.Add(min(d.Grace, d.silence()))
-	return d.Resource.Spec.Retention.WhenDeleted == "" && d.Now.Before(end)
+	return (d.Resource.Spec.Retention.WhenDeleted == "" || d.LostOwner) && d.Now.Before(end)
 }
 
 // IsActiveReader reports whether a reader still uses the channel. It is false for exports, whose last report

@@ -96,15 +96,18 @@ func TestDeletionAwaitsRestOfCommit(t *testing.T) {
 	for _, c := range []struct {
 		grace, waited time.Duration
 		whenDeleted   v1.RetentionPolicy
+		lostOwner     bool
 		want          decision.DeletionOutcome
 	}{
-		{20 * time.Second, 19 * time.Second, "", decision.Undecided},
-		{20 * time.Second, 20 * time.Second, "", decision.Deleted},
-		{time.Hour, time.Minute, "", decision.Deleted},
-		{20 * time.Second, 0, v1.RetentionDelete, decision.Deleted},
+		{20 * time.Second, 19 * time.Second, "", false, decision.Undecided},
+		{20 * time.Second, 20 * time.Second, "", false, decision.Deleted},
+		{time.Hour, time.Minute, "", false, decision.Deleted},
+		{20 * time.Second, 0, v1.RetentionDelete, false, decision.Deleted},
+		{20 * time.Second, 19 * time.Second, v1.RetentionDelete, true, decision.Undecided},
+		{20 * time.Second, 20 * time.Second, v1.RetentionDelete, true, decision.Deleted},
 	} {
 		d := newDeletion()
-		d.Grace, d.Now = c.grace, d.Now.Add(c.waited)
+		d.Grace, d.LostOwner, d.Now = c.grace, c.lostOwner, d.Now.Add(c.waited)
 		d.Resource.Spec.Retention.WhenDeleted = c.whenDeleted
 		if got, _ := d.Outcome(); got != c.want {
 			t.Errorf("Outcome() with %+v: got %v, want %v", c, got, c.want)

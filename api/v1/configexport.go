@@ -83,6 +83,7 @@ type ConfigExportList struct {
 // +kubebuilder:validation:XValidation:rule="self.format != 'TOML' || has(self.source.keys)",message="format TOML needs source.keys; name the files to merge"
 // +kubebuilder:validation:XValidation:rule="!has(self.fileName) || !(self.format in ['Files', 'Tree', 'Env']) && !(has(self.fallback) && self.fallback)",message="fileName has no effect with Files, Tree, Env or fallback; remove it"
 // +kubebuilder:validation:XValidation:rule="!has(self.names) || self.format in ['Env', 'Dotenv', 'EnvFile']",message="names applies only to Env, Dotenv and EnvFile; remove it"
+// +kubebuilder:validation:XValidation:rule="has(self.source.keys) || self.format == 'Tree' || !has(self.source.profile) && !has(self.source.separator)",message="profile and separator apply only to files; name them in keys, or set format Tree"
 // +kubebuilder:validation:XValidation:rule="!has(self.rollout) || has(self.source.channel)",message="rollout needs a channel; create a ConfigChannel, and name it in source.channel"
 // +kubebuilder:validation:XValidation:rule="!has(self.rollout) || has(self.restart) && self.restart.exists(w, w.kind != 'Rollout')",message="rollout needs pods to judge a change; name a Deployment, StatefulSet or DaemonSet in restart"
 // +kubebuilder:validation:XValidation:rule="!has(self.rollout) || !has(self.fallback) || !self.fallback",message="a fallback holds only the stable release; remove rollout, and give the agent --channel"
@@ -205,7 +206,6 @@ type ExportRollout struct {
 
 // ExportSource selects keys of a store.
 //
-// +kubebuilder:validation:XValidation:rule="has(self.keys) || !has(self.profile) && !has(self.separator)",message="profile and separator apply only to files; name them in keys"
 // +kubebuilder:validation:XValidation:rule="!has(self.release) || !has(self.channel)",message="a channel chooses the release; set only one of release and channel"
 // +kubebuilder:validation:XValidation:rule="has(self.prefix) || (has(self.channel) && !has(self.overlays))",message="set prefix, or only channel to merge that channel's layers"
 type ExportSource struct {

@@ -56,7 +56,7 @@ type EnvironmentChannel struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.format) || self.format != 'TOML' || has(self.keys)",message="format TOML needs keys; name the files to merge"
 // +kubebuilder:validation:XValidation:rule="!has(self.fileName) || has(self.format) && !(self.format in ['Files', 'Tree', 'Env']) && !(has(self.fallback) && self.fallback)",message="fileName has no effect with Files, Tree, Env or fallback; remove it"
 // +kubebuilder:validation:XValidation:rule="!has(self.names) || has(self.format) && self.format in ['Env', 'Dotenv', 'EnvFile']",message="names applies only to Env, Dotenv and EnvFile; remove it"
-// +kubebuilder:validation:XValidation:rule="has(self.keys) || !has(self.profile) && !has(self.separator)",message="profile and separator apply only to files; name them in keys"
+// +kubebuilder:validation:XValidation:rule="has(self.keys) || !has(self.format) || self.format == 'Tree' || !has(self.profile) && !has(self.separator)",message="profile and separator apply only to files; name them in keys, or set format Tree"
 type EnvironmentExport struct {
 	// name is the name of the ConfigExport and its ConfigMap or Secret. The default is CONFIGSET-ENVIRONMENT.
 	// +optional

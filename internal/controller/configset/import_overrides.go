@@ -70,7 +70,8 @@ func documentsWith(key string, channel *v1.ConfigChannel, exports []v1.ConfigExp
 		if spec.Format != v1.ExportFiles && spec.Format != v1.ExportTree {
 			merged.Keys = store.Keys(spec.Source.Keys...)
 		}
-		if slices.Contains(spec.Source.Keys, name) && !slices.Contains(all, merged) {
+		hasEveryFile := spec.Format == v1.ExportTree && len(spec.Source.Keys) == 0
+		if (hasEveryFile || slices.Contains(spec.Source.Keys, name)) && !slices.Contains(all, merged) {
 			all = append(all, merged)
 		}
 	}

@@ -125,6 +125,10 @@ func TestEnvironmentMergesEveryFile(t *testing.T) {
 	expect(s.await(s.export(s.pay, "by-hand", "source: {channel: web-prod}"), "Synced", "set format Tree"), replaced)
 	s.deliver("web", fmt.Sprintf(spec, "format: Files"))
 	expect(export, replaced)
+
+	s.deliver("java", `prefix: java/, environments: [{name: prod, export: {profile: prod}}], data: {
+		base/application.yml: "a: 1\n---\nspring.config.activate.on-profile: prod\na: 2\n", prod/application.yml: "b: 3\n"}`)
+	expect(s.resource(v1.KindConfigExport, "java-prod"), map[string]string{"application.yml": "a: 2\nb: 3\n"})
 }
 
 // TestEnvironmentsWithEverySource covers an environment without an export, and another whose first keys are imported.

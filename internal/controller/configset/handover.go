@@ -104,7 +104,8 @@ func release(child client.Object, set *v1.ConfigSet) {
 // the children that a deploy tool has applied, and removes the finalizer at once.
 //
 // A takeover may also rename the ConfigSet. Its revert then applies the hand-written manifests to the children, and
-// prunes their owner, so the garbage collector would delete what git has just restored.
+// prunes their owner, so the garbage collector would delete what git has just restored. A deletion in the foreground
+// doesn't wait for finalizers before it deletes the children, so there the release may come too late.
 func protectAppliedChildren(ctx context.Context, d *configsync.Driver, set *v1.ConfigSet) error {
 	isDeleted := set.DeletionTimestamp != nil
 	if isDeleted && slices.Contains(set.Finalizers, v1.FinalizerEnvironments) {

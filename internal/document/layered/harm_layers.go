@@ -36,7 +36,7 @@ func (r Release) firstFile(prefix string) []document.Part {
 }
 
 // CheckLayers applies the rules for a layer without keys, and for a base that overrides an environment. merges
-// has the changed files. A layer may lose all its keys if they show that readers get the same values without them.
+// has the changed files. A layer may lose all its keys if they show that its values have moved into another.
 func (f *HarmFinder) CheckLayers(before, after Release, merges []Merge) {
 	for _, layer := range after.Layers {
 		if after.firstFile(layer) != nil {
@@ -48,7 +48,7 @@ func (f *HarmFinder) CheckLayers(before, after Release, merges []Merge) {
 			harm.Sources = before.firstFile(layer)
 		}
 		if harm.Sources != nil {
-			if slices.Equal(before.Layers, after.Layers) && f.isRedundant(layer, before, merges) {
+			if slices.Equal(before.Layers, after.Layers) && f.hasMoved(layer, before, merges) {
 				continue
 			}
 			harm.Text = "would lose all its keys"
@@ -65,32 +65,36 @@ func (f *HarmFinder) CheckLayers(before, after Release, merges []Merge) {
 	}
 }
 
-// isRedundant reports whether readers lose nothing with the keys of a layer, as after its values moved into the base.
-// That holds if putting any of those keys back would change no merged value.
-func (f *HarmFinder) isRedundant(layer string, before Release, merges []Merge) bool {
-	remaining := map[string][]document.Part{}
-	lost := map[string]document.Part{}
+// hasMoved reports whether the values of an emptied layer have moved into other layers. That holds if readers had a
+// value from that layer, and putting any of its keys back would change no merged value. A layer that added nothing
+// hasn't moved: its folder may have been renamed in the commit that gives it its first values.
+func (f *HarmFinder) hasMoved(layer string, before Release, merges []Merge) bool {
+	isInLayer := func(source document.Part) bool { return strings.HasPrefix(source.Key, layer) }
+	byLostKey := map[string]Merge{}
 	for _, m := range merges {
-		for _, source := range m.Before {
-			if strings.HasPrefix(source.Key, layer) {
-				lost[source.Key], remaining[source.Key] = source, m.After
-			}
+		if at := slices.IndexFunc(m.Before, isInLayer); at >= 0 {
+			byLostKey[m.Before[at].Key] = m
 		}
 	}
-	stack, comparedBytes := Stack{Layers: before.Layers}, 0
+	stack, comparedBytes, hadValue := Stack{Layers: before.Layers}, 0, false
 	byLayer := func(a, b document.Part) int { return stack.LayerIndex(a.Key) - stack.LayerIndex(b.Key) }
 	for file := range before.Files(layer) {
-		after := remaining[file.Key]
-		restored := append(slices.Clone(after), lost[file.Key])
-		slices.SortFunc(restored, byLayer)
-		comparedBytes += sizeOf(restored) + sizeOf(after)
-		m := Merge{Before: restored, After: after, Layers: before.Layers}
-		// A comparison sees only the default profile, so it would miss the values of another.
-		if len(after) == 0 || comparedBytes > maxComparedBytes || m.profileFor(restored) != "" || !f.keepsValue(m) {
+		m := byLostKey[file.Key]
+		if len(m.After) == 0 {
 			return false
 		}
+		restored := append(slices.Clone(m.After), m.Before[slices.IndexFunc(m.Before, isInLayer)])
+		slices.SortFunc(restored, byLayer)
+		comparedBytes += sizeOf(restored) + sizeOf(m.After)
+		// A comparison sees only the default profile, so it would miss the values of another.
+		if comparedBytes > maxComparedBytes || m.profileFor(restored) != "" ||
+			!f.keepsValue(Merge{Before: restored, After: m.After}) {
+			return false
+		}
+		others := slices.DeleteFunc(slices.Clone(m.Before), isInLayer)
+		hadValue = hadValue || !f.keepsValue(Merge{Before: m.Before, After: others})
 	}
-	return true
+	return hadValue
 }
 
 // maxComparedBytes limits the sources that a rule merges only to compare their values. A retry would repeat that work,

@@ -99,7 +99,7 @@ func (f *HarmFinder) checkSplit(m Merge, created []newBase) {
 			harm.Field, name = field, fmt.Sprintf("the field %.200s", field)
 		}
 		harm.Text = fmt.Sprintf("%s has moved from %q to %q, but its override stays here, so readers of the new file would get the base's value; "+
-			"move the override too", name, m.After[0].Key, created[at].file.Key)
+			"move the override too. If both files need the field, set it in an overlay of the new file", name, m.After[0].Key, created[at].file.Key)
 		f.Add(harm, true)
 		return
 	}

@@ -135,6 +135,8 @@ func (p *prediction) release(layers []string, keys layered.SortedKeys) layered.R
 // baseOnlyDocuments returns the new and the deleted files of each base in which a source of a merge or a pair is
 // deleted or modified. merges lacks them, because no overlay has their names. But they may be a rename or a split.
 func (p *prediction) baseOnlyDocuments(merges, storedPairs []layered.Document) (documents []layered.Document) {
+	stored, after := layered.SortedKeys(p.store.keys), layered.SortedKeys(p.keysWithKept)
+	created := layered.SortedKeys(slices.DeleteFunc(slices.Clone(p.keysWithKept), stored.Has))
 	isVisited := map[string]bool{}
 	for _, doc := range slices.Concat(merges, storedPairs) {
 		stack, base := doc.Stack, doc.Candidates[0]
@@ -145,9 +147,8 @@ func (p *prediction) baseOnlyDocuments(merges, storedPairs []layered.Document) (
 			continue
 		}
 		isVisited[id] = true
-		stored, after := layered.SortedKeys(p.store.keys), layered.SortedKeys(p.keysWithKept)
-		created := slices.DeleteFunc(slices.Clone(after.Under(stack.Layers[0])), stored.Has)
-		for _, key := range slices.Concat(layered.SortedKeys(p.Deleted).Under(stack.Layers[0]), created) {
+		folder := stack.Layers[0]
+		for _, key := range slices.Concat(layered.SortedKeys(p.Deleted).Under(folder), created.Under(folder)) {
 			baseOnly := stack.DocumentOf(key)
 			overlays := baseOnly.Candidates[1:]
 			if !slices.ContainsFunc(overlays, stored.Has) && !slices.ContainsFunc(overlays, after.Has) {

@@ -222,6 +222,7 @@ func (f *fileMerge) mergeAndEncode(sources []Part) ([]byte, error) {
 	}
 	isConverted := (format == JSON || format == TOML) && f.convertAmbiguousScalars(root)
 	if len(sources) > 1 || isConverted {
+		f.validator.isAllText = docmodel.IsFlat(format)
 		if err := f.validator.checkFile(sources[0].Key, root); err != nil {
 			return nil, err
 		}

@@ -2,6 +2,7 @@ package document
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -31,6 +32,9 @@ type mergeValidator struct {
 	warnings  *warnings
 	// steps counts the validation steps so far, against maxRenderValidationSteps.
 	steps int
+	// isAllText is set if the result is properties or variables. There, the text "5" and the number 5 are the same, and
+	// a properties or dotenv source can write only the text.
+	isAllText bool
 }
 
 func (v *mergeValidator) hasSchema(key string) bool {
@@ -46,6 +50,10 @@ func (v *mergeValidator) check(key string, merged any) error {
 			return nil
 		}
 		err := v.workspace.validateDecoded(s, merged, &v.steps)
+		// Keywords such as maximum ignore a text, so validate again. One error has only MaxViolations.
+		for v.isAllText && v.steps <= maxRenderValidationSteps && unquoteLiterals(merged, err) {
+			err = v.workspace.validateDecoded(s, merged, &v.steps)
+		}
 		if schemaErr, ok := errors.AsType[*SchemaError](err); ok {
 			v.warnOfViolation(key, merged, schemaErr)
 			if v.workspace.OnViolations != nil {
@@ -77,7 +85,7 @@ func DescribeRendered(value any, violation Violation) string {
 	if text, _ := jsonpointer.ValueAt(value, violation.InstancePointer).(string); yamlscalar.IsZeroPadded(text) {
 		step = "conversion"
 		remedy = "a number with a leading zero becomes text, so omit the zero, or write 0o for octal"
-	} else if IsAtQuotedLiteral(value, violation) {
+	} else if quotedLiteral(value, violation) != nil {
 		remedy = "the value is text; remove its quotes, or for a property or variable, add the field to the base"
 	}
 	violation = violation.WithoutNames()
@@ -86,10 +94,41 @@ func DescribeRendered(value any, violation Violation) string {
 		warnSchema, step, strconv.QuoteToASCII(violation.InstancePointer), keyword, remedy)
 }
 
-// IsAtQuotedLiteral reports whether a violation is the wrong type of a text that spells a number or a boolean.
-func IsAtQuotedLiteral(value any, v Violation) bool {
-	text, _ := jsonpointer.ValueAt(value, v.InstancePointer).(string)
-	return v.Keyword == "type" && (text == "true" || text == "false" || tree.JSONNumber.MatchString(text))
+// quotedLiteral returns the number or boolean that a text spells, if a violation is that text's type. Otherwise it
+// returns nil.
+func quotedLiteral(value any, v Violation) any {
+	switch text, _ := jsonpointer.ValueAt(value, v.InstancePointer).(string); {
+	case v.Keyword != "type":
+	case text == "true", text == "false":
+		return text == "true"
+	case tree.JSONNumber.MatchString(text):
+		return json.Number(text)
+	}
+	return nil
+}
+
+// unquoteLiterals replaces each quotedLiteral of a validation's error in place, and reports whether there was one.
+func unquoteLiterals(value any, err error) (isChanged bool) {
+	schemaErr, ok := errors.AsType[*SchemaError](err)
+	if !ok {
+		return false
+	}
+	for _, v := range schemaErr.Violations {
+		literal, at := quotedLiteral(value, v), strings.LastIndexByte(v.InstancePointer, '/')
+		if literal == nil || at < 0 {
+			continue
+		}
+		step := v.InstancePointer[at+1:]
+		switch parent := jsonpointer.ValueAt(value, v.InstancePointer[:at]).(type) {
+		case map[string]any:
+			parent[jsonpointer.Unescape(step)] = literal
+		case []any:
+			index, _ := strconv.Atoi(step) // quotedLiteral has found this item.
+			parent[index] = literal
+		}
+		isChanged = true
+	}
+	return isChanged
 }
 
 const warnSchema = "breaks its schema"

@@ -142,12 +142,16 @@ func TestRenderAsTextTakesAVariableThatTheBaseLacks(t *testing.T) {
 	a.do(commonRender(files+"properties")).want(t, 200, "log=info\npool=5\n")
 	a.all(commonRender(files + "env"))
 
-	// JSON would have the string "5", until the base gives the field its type.
+	for _, bad := range []string{"pool=5000", "pool=1.5", "pool=true", "pool=many"} {
+		a.all(upload("prod/app.properties", "text/plain", bad+"\n"))
+		a.do(commonRender(files+"properties")).wantProblem(t, 409, "render_conflict")
+	}
+	a.all(upload("prod/app.properties", "text/plain", "# none\n"), commonSchema)
+	a.all(upload("prod/app.properties", "text/plain", "pool=6\n"))
+
+	// JSON would have the string "6", until the base gives the field its type.
 	got := a.do(commonRender(files + "json"))
 	got.wantProblem(t, 409, "render_conflict")
 	got.wantText(t, "add the field to the base")
 	a.all(yamlOf("common/app.yaml", "{log: info, pool: 1}"), commonRender(files+"json"))
-
-	a.all(upload("prod/app.properties", "text/plain", "pool=many\n"))
-	a.do(commonRender(files+"properties")).wantProblem(t, 409, "render_conflict")
 }

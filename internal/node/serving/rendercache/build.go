@@ -122,7 +122,7 @@ func (c *Cache) render(ctx context.Context, doc *Document, job renderJob, layers
 		workspace.Schemas = c.Schemas(job.view, doc.key.Namespace)
 	}
 	violating := map[string]bool{}
-	workspace.OnViolations = doc.key.recordViolatingKeys(violating)
+	workspace.OnViolations = recordViolatingKeys(violating)
 	loadedLayers := layers()
 	result, err := doc.key.runRenderer(workspace, loadedLayers)
 	if errors.Is(err, config.ErrTooLarge) {

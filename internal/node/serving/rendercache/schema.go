@@ -39,22 +39,13 @@ func historyExtentOf(view *config.View, namespace string) historyExtent {
 }
 
 // recordViolatingKeys returns a Workspace.OnViolations that adds the keys whose violations may fail a render.
-func (k Key) recordViolatingKeys(keys map[string]bool) func(string, any, []document.Violation) {
+func recordViolatingKeys(keys map[string]bool) func(string, any, []document.Violation) {
 	return func(key string, value any, violations []document.Violation) {
-		if slices.ContainsFunc(violations, func(v document.Violation) bool { return k.mayFailFor(value, v) }) {
+		counts := func(v document.Violation) bool { return !layered.IsAtPlaceholder(value, v) }
+		if slices.ContainsFunc(violations, counts) {
 			keys[key] = true
 		}
 	}
-}
-
-// mayFailFor reports whether a new violation fails the render. In a file that becomes properties or variables, the text
-// "5" and the number 5 are the same, and a properties or dotenv source can write only the text.
-func (k Key) mayFailFor(value any, v document.Violation) bool {
-	isAllText := k.Files != "" && (k.Format.HasVariables() || k.Format == document.Properties)
-	if isAllText && document.IsAtQuotedLiteral(value, v) {
-		return false
-	}
-	return !layered.IsAtPlaceholder(value, v)
 }
 
 // refuseNewViolations returns a *document.RenderError for the first of some keys whose rendered value has a new
@@ -139,7 +130,7 @@ func (h *valueHistory) refuseNewViolation() error {
 		if err != nil {
 			return err
 		}
-		if added := current.addedSince(earlier, h.doc.key); added != nil {
+		if added := current.addedSince(earlier); added != nil {
 			reason := fmt.Sprintf(
 				"%s. Revision %d caused that, by changing %q. To accept the value, set the schema again",
 				document.DescribeRendered(current.value, *added), changed.ModRevision, changed.Key)
@@ -195,14 +186,13 @@ type renderedValue struct {
 	violations []document.Violation
 }
 
-// addedSince returns the first violation that an earlier version lacked, and that fails the render of k. It returns nil
-// if there is none. earlier may be nil.
-func (r *renderedValue) addedSince(earlier *renderedValue, k Key) *document.Violation {
+// addedSince returns the first violation that an earlier version lacked, or nil. earlier may be nil.
+func (r *renderedValue) addedSince(earlier *renderedValue) *document.Violation {
 	if earlier == nil {
 		return nil
 	}
 	for _, v := range layered.AddedViolations(earlier.violations, r.violations) {
-		if k.mayFailFor(r.value, v) {
+		if !layered.IsAtPlaceholder(r.value, v) {
 			return &v
 		}
 	}

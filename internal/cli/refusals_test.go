@@ -86,6 +86,7 @@ func TestImportAndCheckPassARevert(t *testing.T) {
 			commit(fileTree{name: c.after, "other": "2", "added": "1"}, exitOK)
 			commit(fileTree{name: c.before, "other": "3"}, exitUsage) // No revert gives other that value.
 			commit(fileTree{name: c.before}, exitUsage)
+			commit(fileTree{name: c.before, "other": "2", "added": "1"}, exitUsage) // Half of the write stays.
 			commit(fileTree{name: c.before, "other": "2"}, exitOK)
 			if got := g.want("get shop app/"+name, "", exitOK, "").out; got != c.before {
 				t.Errorf("get %s = %q, want %q", name, got, c.before)

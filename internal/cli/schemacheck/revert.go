@@ -3,6 +3,7 @@ package schemacheck
 import (
 	"bytes"
 	"context"
+	"slices"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/document"
@@ -20,12 +21,18 @@ type Revert struct {
 	// Files are the new values, and Deleted the pruned keys.
 	Files   []document.Part
 	Deleted []string
+	// KeptRevisions has the revisions of the source's keys that stay as they are.
+	KeptRevisions []uint64
 }
 
 // IsExact reports whether the change leaves its keys as they were just before LastWrite. It returns false if history
 // can't tell.
 func (r Revert) IsExact(ctx context.Context, env *command.Env, c *client.Client) bool {
 	if r.LastWrite < 2 { // Revision 0 would select the current values.
+		return false
+	}
+	// If a part of that write stays, a generator may have failed for the rest.
+	if slices.Contains(r.KeptRevisions, r.LastWrite) {
 		return false
 	}
 	var keys []string
@@ -68,6 +75,7 @@ func (p *prediction) asRevert() Revert {
 	for _, file := range p.in.Files {
 		// The operator forces only the revert of a ConfigSet's last write, whichever keys that changed.
 		if p.isUnchanged(file.Key) && !p.in.HasManifests {
+			revert.KeptRevisions = append(revert.KeptRevisions, p.store.entries[file.Key].Revision)
 			continue
 		}
 		revert.Files = append(revert.Files, file.Part)

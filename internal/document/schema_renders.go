@@ -2,7 +2,6 @@ package document
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -102,7 +101,9 @@ func quotedLiteral(value any, v Violation) any {
 	case text == "true", text == "false":
 		return text == "true"
 	case tree.JSONNumber.MatchString(text):
-		return json.Number(text)
+		if number, err := plain.DecodeJSON([]byte(text)); err == nil { // The decoder limits a number's length.
+			return number
+		}
 	}
 	return nil
 }

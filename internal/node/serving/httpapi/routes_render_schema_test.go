@@ -142,7 +142,8 @@ func TestRenderAsTextTakesAVariableThatTheBaseLacks(t *testing.T) {
 	a.do(commonRender(files+"properties")).want(t, 200, "log=info\npool=5\n")
 	a.all(commonRender(files + "env"))
 
-	for _, bad := range []string{"pool=5000", "pool=1.5", "pool=true", "pool=many"} {
+	tooLong := "pool=1." + strings.Repeat("0", 300)
+	for _, bad := range []string{"pool=5000", "pool=1.5", "pool=true", "pool=many", tooLong} {
 		a.all(upload("prod/app.properties", "text/plain", bad+"\n"))
 		a.do(commonRender(files+"properties")).wantProblem(t, 409, "render_conflict")
 	}

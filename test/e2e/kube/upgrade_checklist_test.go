@@ -118,6 +118,7 @@ func (u *installation) prepareWayBack() {
 	u.awaitFieldWithout("configchannel/cart", ".metadata.ownerReferences", v1.KindConfigSet)
 	u.awaitFieldWithout("configexport/cart", ".metadata.ownerReferences", v1.KindConfigSet)
 	u.awaitVerdict("cart")
+	u.awaitFieldWithout("configset/cart", ".metadata.finalizers", "conclave.dev/")
 	u.fillOverlay()
 	u.applyAll(configResource("ConfigExport", "spare", spareSource+"}"))
 	u.awaitResourcesReady()

@@ -22,6 +22,9 @@ type LoopOptions struct {
 	// the others wait.
 	MaxProposals     int
 	MaxProposalBytes int
+	// BusyProposals is the number of proposals in flight from which new ones wait for up to two ticks, to share a
+	// round of replication. Default 8.
+	BusyProposals int
 	// MaxReads bounds the read barriers that are not answered yet. Default
 	// 65536.
 	MaxReads int
@@ -66,6 +69,9 @@ func (o LoopOptions) withDefaults() LoopOptions {
 	}
 	if o.MaxProposalBytes == 0 {
 		o.MaxProposalBytes = 64 << 20
+	}
+	if o.BusyProposals == 0 {
+		o.BusyProposals = defaultBusyProposals
 	}
 	if o.MaxReads == 0 {
 		o.MaxReads = 65536
@@ -112,7 +118,7 @@ func (o Options) Validate() error {
 		return errors.New("replica: Boot is missing")
 	case o.TickInterval < 0 || o.MaxReceived < 0:
 		return errors.New("replica: TickInterval and MaxReceived must not be negative")
-	case o.MaxReceivedBytes < 0, o.MaxProposals < 0, o.MaxProposalBytes < 0,
+	case o.MaxReceivedBytes < 0, o.MaxProposals < 0, o.MaxProposalBytes < 0, o.BusyProposals < 0,
 		o.MaxReads < 0, o.SnapshotEntries < 0, o.SnapshotBytes < 0:
 		return errors.New("replica: limits must not be negative")
 	}

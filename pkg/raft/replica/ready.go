@@ -18,7 +18,7 @@ import (
 func (l *Loop) Effects() (Effects, error) {
 	l.failRequestsIfParked()
 	for {
-		l.flushProposals()
+		l.flushBatch()
 		l.flushReads()
 		canWrite := l.canTakeWrite()
 		if !l.core.HasReady(canWrite) {

@@ -44,10 +44,10 @@ func TestProposalIsResentOnlyIfLost(t *testing.T) {
 			for _, m := range sent[lost:] {
 				leader.receive(m)
 			}
+			replies, _ := leader.work()
 			if got := int(leader.loop.Status().Last - before); got != 1-lost {
 				t.Errorf("the leader appended %d entries, want %d", got, 1-lost)
 			}
-			replies, _ := leader.work()
 			for _, m := range replies {
 				if m.Kind == raft.KindProposeReply {
 					follower.receive(m)

@@ -98,6 +98,8 @@ const (
 	ArchivedVersionsRead
 	// SnapshotsBeforeTerm counts the snapshots that overtook the write of a new term.
 	SnapshotsBeforeTerm
+	// Collections counts the steps that left proposals waiting for a larger batch.
+	Collections
 	// numCounters is the number of counters.
 	numCounters
 )
@@ -122,6 +124,7 @@ var counterNames = [numCounters]string{
 	"purges", "floors raised by the size limit", "resyncs after purges", "compressed commands", "forks saved",
 	"phases with all disks slow", "phases with all links narrow", "messages dropped by a full queue",
 	"raises to level 9", "reads of archived versions", "snapshots that overtook a term",
+	"steps with collected proposals",
 }
 
 // String is the counter's name.

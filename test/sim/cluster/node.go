@@ -203,7 +203,7 @@ func (n *node) createLoop() {
 	n.loop, err = replica.NewLoop(replica.LoopOptions{
 		Core: core, State: n.storage.State, Boot: n.boot,
 		SnapshotEntries: w.options.SnapshotEntries, SnapshotBytes: 1 << 40,
-		MaxProposals: w.options.MaxProposals, MaxReads: w.options.MaxReads,
+		MaxProposals: w.options.MaxProposals, MaxReads: w.options.MaxReads, BusyProposals: w.options.BusyProposals,
 	})
 	n.must(err)
 }
@@ -381,6 +381,9 @@ func (n *node) runEffects() {
 	}
 	if effects.Write != nil {
 		n.writing = effects.Write
+	}
+	if n.loop.IsCollecting() {
+		n.w.count(Collections)
 	}
 	n.w.oracle.checkEffects(n, &effects)
 	for i := range effects.Send {

@@ -69,6 +69,8 @@ type Options struct {
 	FailStream float64
 	// BatchChance is the probability that a node collects more events before it runs their effects.
 	BatchChance float64
+	// BusyProposals is as in replica.LoopOptions. The few clients of a run never reach its default.
+	BusyProposals int
 	// Skew is how much faster or slower than others a node's clock may go.
 	Skew float64
 
@@ -154,6 +156,7 @@ func Draw(seed uint64) Options {
 	o.drawSlowDisks()
 	o.drawBandwidth()
 	o.SnapshotsOvertake = rand.New(rand.NewPCG(seed, 0x5a13)).IntN(2) == 0
+	o.BusyProposals = pick(rand.New(rand.NewPCG(seed, 0xba7c)), 0, 0, 1, 2)
 	if o.AccessChanges > 0 && o.Floors == 0 {
 		o.LargeValues = pick(r, 0.1, 0.3)
 	}
@@ -286,7 +289,7 @@ func (o *Options) String() string {
 		o.Delay, o.TailDelay, o.TailChance, o.DiskDelay, o.ApplyDelay, o.Drop, o.Repeat,
 		o.Shorten, o.InOrder, o.FailStream, o.BatchChance)
 	text += fmt.Sprintf("bandwidth %d B, queue %d B, narrow phase %d B\n", o.Bandwidth, o.QueueBytes, o.NarrowBandwidth)
-	text += fmt.Sprintf("snapshots overtake writes %t\n", o.SnapshotsOvertake)
+	text += fmt.Sprintf("snapshots overtake writes %t, busy from %d proposals\n", o.SnapshotsOvertake, o.BusyProposals)
 	text += fmt.Sprintf("a fault every %v:", o.FaultEvery)
 	for kind, weight := range o.Faults {
 		if weight > 0 {

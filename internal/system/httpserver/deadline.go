@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// maxDelay is the longest that delay blocks.
-const maxDelay = 20 * time.Millisecond
+// maxDelay is the longest that delay blocks, and so how late a handler may learn that its client has left. It exceeds
+// the time of a write at a busy member, which would otherwise pay for a timer, a read and two more wake-ups.
+const maxDelay = 200 * time.Millisecond
 
 // deadline sets a connection's read or write deadline lazily. net/http sets seven deadlines for each request,
 // and replaces most of them before any I/O. Together they cost as much as a handler. So a deadline is only

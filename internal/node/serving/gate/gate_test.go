@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -120,6 +121,21 @@ func TestRevertsAboveTheLimitWaitAndAreRefused(t *testing.T) {
 			if _, err := g.Begin(ctx, Request{}).Revert(ctx, revert); !errors.Is(err, config.ErrInvalid) {
 				t.Errorf("with a free permit, the revert of an empty store got %v", err)
 			}
+		}
+	})
+}
+
+func TestStartWriteKeepsOnlyAnEarlierDeadline(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		call := newGate(t).Begin(t.Context(), Request{})
+		for given, want := range map[time.Duration]time.Duration{time.Second: time.Second, time.Hour: time.Minute} {
+			outer, cancelOuter := context.WithTimeout(t.Context(), given)
+			ctx, cancel := call.StartWrite(outer)
+			if deadline, _ := ctx.Deadline(); time.Until(deadline) != want {
+				t.Errorf("StartWrite with %v left leaves %v, want %v", given, time.Until(deadline), want)
+			}
+			cancel()
+			cancelOuter()
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/conclave-dev/conclave/internal/contract/remedy"
 	"github.com/conclave-dev/conclave/internal/document"
@@ -19,6 +20,10 @@ import (
 // it reads before it writes, or retries, so that all steps share one timeout.
 func (c *Call) StartWrite(ctx context.Context) (context.Context, context.CancelFunc) {
 	c.writing = true
+	// Only the first step needs a context with a timer.
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= c.gate.options.WriteTimeout {
+		return ctx, func() {}
+	}
 	return context.WithTimeout(ctx, c.gate.options.WriteTimeout)
 }
 

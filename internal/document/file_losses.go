@@ -62,6 +62,15 @@ func (m *Merger) Merge(sources []Part, wantsJSON bool) (Merged, error) {
 	return merged, err
 }
 
+// CheckBase is Workspace.CheckWrite for the first source of the next merge, which then needn't parse it again.
+func (m *Merger) CheckBase(base Part) error {
+	w := m.Workspace
+	ownTrees := w.trees
+	defer func() { w.trees = ownTrees }()
+	w.trees = cmp.Or(ownTrees, &m.base)
+	return w.CheckWrite(base)
+}
+
 // merge merges the sources under a profile. The root is nil for formats whose fields are lines.
 func (m *Merger) merge(sources []Part, profile string) (f *fileMerge, root *tree.Node, err error) {
 	format := docmodel.FormatOf(sources[0])

@@ -54,6 +54,8 @@ type HarmFinder struct {
 
 	// OmitsMergeAdvice saves describing the old faults of merged files.
 	OmitsMergeAdvice bool
+	// BaseKey may name a file that CheckFile keeps parsed, because it is the first source of the next CheckMerge.
+	BaseKey string
 
 	// Harms are the reasons to refuse the change. Advice has the faults that are no such reason, as the old ones are.
 	Harms, Advice []Harm
@@ -246,7 +248,7 @@ func (f *HarmFinder) parse(file document.Part) (readability, *document.DecodeErr
 		return noParser, &document.DecodeError{Line: 1, Reason: "it is empty; write {}"}
 	}
 	file.MediaType = document.TypeOf(file.Key, file.MediaType)
-	strictMistake := causeOf[*document.DecodeError](f, f.Workspace.CheckWrite(file))
+	strictMistake := causeOf[*document.DecodeError](f, f.checkWrite(file))
 	if strictMistake == nil {
 		return allParsers, nil
 	}
@@ -261,3 +263,14 @@ func (f *HarmFinder) parse(file document.Part) (readability, *document.DecodeErr
 		return noParser, mistake
 	}
 }
+
+func (f *HarmFinder) checkWrite(file document.Part) error {
+	if file.Key != f.BaseKey {
+		return f.Workspace.CheckWrite(file)
+	}
+	f.after.Workspace = f.Workspace
+	return f.after.CheckBase(file)
+}
+
+// DropBase frees the parsed file that BaseKey names.
+func (f *HarmFinder) DropBase() { f.after = document.Merger{} }

@@ -103,3 +103,28 @@ func TestCheckFileWithRepeatedName(t *testing.T) {
 		}
 	}
 }
+
+func TestBaseKeySavesAParseAndKeepsTheHarms(t *testing.T) {
+	var text strings.Builder
+	for i := range 50 {
+		fmt.Fprintf(&text, "service%d: {port: 1}\n", i)
+	}
+	base := document.Part{Key: "base/a.yaml", Value: []byte(text.String())}
+	overlay := document.Part{Key: "prod/a.yaml", Value: []byte("service1:\n")}
+	never := func(string) bool { return false }
+	allocationsFor := func(baseKey string) float64 {
+		return testing.AllocsPerRun(1, func() {
+			f := layered.HarmFinder{Workspace: new(document.Workspace), IsSensitive: never, IsTemplate: never}
+			f.BaseKey = baseKey
+			f.CheckFile(nil, base)
+			f.CheckMerge(layered.Merge{After: []document.Part{base, overlay}}, false)
+			if len(f.Harms) != 1 {
+				t.Errorf("BaseKey %q: got the harms %v, want the lost section", baseKey, f.Harms)
+			}
+		})
+	}
+	parse := testing.AllocsPerRun(1, func() { _ = new(document.Workspace).CheckWrite(base) })
+	if saved := allocationsFor("") - allocationsFor(base.Key); saved < parse/2 {
+		t.Errorf("BaseKey saves %.0f allocations, want most of a parse's %.0f", saved, parse)
+	}
+}

@@ -49,6 +49,13 @@ func (q *Queue) Leave(name string) {
 	q.count(name, -1).turn.Release(1)
 }
 
+// IsIdle reports whether no caller holds a slot or waits.
+func (q *Queue) IsIdle() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.tenants) == 0
+}
+
 // count changes the number of a tenant's callers, and returns the tenant.
 func (q *Queue) count(name string, delta int) *tenant {
 	q.mu.Lock()

@@ -3,6 +3,7 @@ package tree
 import (
 	"container/list"
 	"crypto/sha256"
+	"strings"
 
 	"github.com/conclave-dev/conclave/internal/document/internal/docmodel"
 )
@@ -37,7 +38,10 @@ func (c *Cache) Parse(f *Forest, w docmodel.Runner, source *docmodel.Part, split
 	if c == nil || docmodel.IsFlat(docmodel.FormatOf(*source)) {
 		return f.Parse(w, source, splitsAt)
 	}
-	id := sourceID{docmodel.FormatOf(*source), source.MediaType, sha256.Sum256(source.Value)}
+	id := sourceID{format: docmodel.FormatOf(*source), digest: sha256.Sum256(source.Value)}
+	if strings.Contains(source.MediaType, ";") { // Without a charset, a media type decides only the format.
+		id.mediaType = source.MediaType
+	}
 	if element := c.byID[id]; element != nil {
 		known := element.Value.(*parsedSource)
 		if !f.hasRoomFor(&known.Forest) { // Only the parser can name the line at which the sources exceed a limit.

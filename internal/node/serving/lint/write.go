@@ -121,6 +121,9 @@ func (w *write) checkFiles(ctx context.Context, h *harmSearch) {
 		return
 	}
 	defer w.Linter.Files.Leave(w.Namespace)
+	if len(w.keys) == 1 && w.Linter.Merges.IsIdle() && w.isMergedAsBase(w.keys[0]) {
+		h.BaseKey = w.keys[0]
+	}
 	for _, key := range w.keys {
 		file, stored := w.values[key], w.stored(key)
 		switch {
@@ -153,6 +156,9 @@ func (w *write) checkMerges(ctx context.Context, h *harmSearch, isForced bool) {
 	if first < 0 && !mayChangePair && !mayRename {
 		return
 	}
+	if !w.Linter.Merges.IsIdle() {
+		h.DropBase() // Only the slots limit the memory of parsed files, so a waiting write must hold none.
+	}
 	if w.Linter.Merges.Enter(waitCtx, w.Namespace) != nil {
 		h.isIncomplete = true
 		return
@@ -181,6 +187,19 @@ func (w *write) changesMerge(key string) bool {
 	for m := range w.mergesOf(key) {
 		if w.mayHaveHarm(m) {
 			return true
+		}
+	}
+	return false
+}
+
+// isMergedAsBase reports whether a key is the first source of the first merge that checkMerges will check for it.
+func (w *write) isMergedAsBase(key string) bool {
+	if file := w.values[key]; file == nil || !layered.IsNamedFile(key) || document.PlainlyParses(*file) {
+		return false // CheckFile would keep no tree, so save the walk.
+	}
+	for m := range w.mergesOf(key) {
+		if w.mayHaveHarm(m) {
+			return len(m.After) > 1 && m.After[0].Key == key
 		}
 	}
 	return false

@@ -60,8 +60,12 @@ type BaseFinder struct {
 	// List returns the sorted keys of a folder, or nil if they are unknown. It is called only for a file that is named
 	// for its layer. If List is nil, no key has a pair.
 	List func(folder string) []string
+	// HasKeys is optional, and reports whether a folder has any key. It saves calls of Exists for many keys.
+	HasKeys func(folder string) bool
 
 	indexes map[string]baseIndex
+	// hasBaseIn has the result of HasKeys for the base/ in each parent folder.
+	hasBaseIn map[string]bool
 }
 
 // Find returns the keys that a key overrides. They are its namesakes in earlier layers, the nearest first, or else the
@@ -113,9 +117,28 @@ func (f *BaseFinder) overlayStacks(key string) (stacks []Stack) {
 		if IsAssumedBase(folder) {
 			return stacks[:declared]
 		}
-		stacks = slices.Insert(stacks, declared, Stack{Layers: []string{AssumedBaseOf(folder), folder}})
+		if f.mayHaveAssumedBase(folder) {
+			stacks = slices.Insert(stacks, declared, Stack{Layers: []string{AssumedBaseOf(folder), folder}})
+		}
 	}
 	return stacks
+}
+
+// mayHaveAssumedBase returns false if the base/ next to a folder is known to have no keys.
+func (f *BaseFinder) mayHaveAssumedBase(folder string) bool {
+	if f.HasKeys == nil {
+		return true
+	}
+	if f.hasBaseIn == nil {
+		f.hasBaseIn = map[string]bool{}
+	}
+	parent := FolderOf(strings.TrimSuffix(folder, "/"))
+	hasBase, isKnown := f.hasBaseIn[parent]
+	if !isKnown {
+		hasBase = f.HasKeys(AssumedBaseOf(folder))
+		f.hasBaseIn[parent] = hasBase
+	}
+	return hasBase
 }
 
 func (f *BaseFinder) indexOf(baseLayer string) baseIndex {

@@ -60,9 +60,11 @@ func (c Check) Values(revisionNumber uint64) (warnings []Warning) {
 		return nil
 	}
 	around := c.newSurroundings(revisionNumber)
+	around.bases.HasKeys = c.hasKeys
 	for change := range revision.Changes() {
-		if !change.Entry.Deleted() {
-			warnings = append(warnings, c.valueWarnings(around, partOf(change.Entry))...)
+		if entry := change.Entry; !entry.Deleted() {
+			isNew := entry.CreateRevision == revisionNumber
+			warnings = append(warnings, c.valueWarnings(around, partOf(entry), isNew)...)
 		}
 		if len(warnings) >= MaxWarnings {
 			break
@@ -71,13 +73,29 @@ func (c Check) Values(revisionNumber uint64) (warnings []Warning) {
 	return warnings
 }
 
-// Value is Values for a revision with one value, which saves reading the revision back.
-func (c Check) Value(revision uint64, value document.Part) []Warning {
-	return c.valueWarnings(c.newSurroundings(revision), value)
+// hasKeys reports whether a folder has a key now. At an earlier revision, that would take a scan of its deleted keys.
+func (c Check) hasKeys(folder string) bool {
+	keys, err := c.View.References(c.Namespace, folder, c.View.Revision)
+	if err != nil {
+		return true
+	}
+	for range keys {
+		return true
+	}
+	return false
 }
 
-func (c Check) valueWarnings(around *surroundings, value document.Part) (warnings []Warning) {
-	old, _ := c.View.GetAt(c.Namespace, value.Key, around.revision-1) // Pruned history counts as no value.
+// Value is Values for a revision with one value, which saves reading the revision back.
+func (c Check) Value(revision uint64, value document.Part) []Warning {
+	return c.valueWarnings(c.newSurroundings(revision), value, false /* isNew */)
+}
+
+// valueWarnings returns the warnings about one value. isNew is set if its key is known to have been absent.
+func (c Check) valueWarnings(around *surroundings, value document.Part, isNew bool) (warnings []Warning) {
+	var old *config.Entry
+	if !isNew {
+		old, _ = c.View.GetAt(c.Namespace, value.Key, around.revision-1) // Pruned history counts as no value.
+	}
 	mistakes := c.probableMistakes(writtenValue{Part: value, surroundings: around, old: old})
 	if c.emptiesPlainValue(old, value) {
 		mistakes = append(mistakes, "is empty now; "+emptiedValueRemedy)

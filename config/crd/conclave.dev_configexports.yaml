@@ -110,11 +110,12 @@ spec:
               format:
                 default: Files
                 description: |-
-                  format Files makes one file per key, and Env one variable per key, for
-                  envFrom. The others make one file, as conclave render does. With source.keys,
-                  Files merges each file across the layers, and the others merge all the files.
+                  format Files makes one file per key, and Env one variable per key, for envFrom. Tree is like Files, but
+                  merges each file across the layers field by field. The others make one file, as conclave render does.
+                  With source.keys, Files is the same as Tree, and the others merge all the files.
                 enum:
                 - Files
+                - Tree
                 - Env
                 - JSON
                 - YAML
@@ -287,9 +288,6 @@ spec:
                     type: string
                 type: object
                 x-kubernetes-validations:
-                - message: profile and separator apply only to files; name them in
-                    keys
-                  rule: has(self.keys) || !has(self.profile) && !has(self.separator)
                 - message: a channel chooses the release; set only one of release
                     and channel
                   rule: '!has(self.release) || !has(self.channel)'
@@ -317,16 +315,20 @@ spec:
             x-kubernetes-validations:
             - message: fallback needs the agent's format or keys; set format, such
                 as JSON or Env, or source.keys
-              rule: '!has(self.fallback) || !self.fallback || self.format != ''Files''
-                || has(self.source.keys)'
+              rule: '!has(self.fallback) || !self.fallback || !(self.format in [''Files'',
+                ''Tree'']) || has(self.source.keys)'
             - message: format TOML needs source.keys; name the files to merge
               rule: self.format != 'TOML' || has(self.source.keys)
-            - message: fileName has no effect with Files, Env or fallback; remove
+            - message: fileName has no effect with Files, Tree, Env or fallback; remove
                 it
-              rule: '!has(self.fileName) || !(self.format in [''Files'', ''Env''])
-                && !(has(self.fallback) && self.fallback)'
+              rule: '!has(self.fileName) || !(self.format in [''Files'', ''Tree'',
+                ''Env'']) && !(has(self.fallback) && self.fallback)'
             - message: names applies only to Env, Dotenv and EnvFile; remove it
               rule: '!has(self.names) || self.format in [''Env'', ''Dotenv'', ''EnvFile'']'
+            - message: profile and separator apply only to files; name them in keys,
+                or set format Tree
+              rule: has(self.source.keys) || self.format == 'Tree' || !has(self.source.profile)
+                && !has(self.source.separator)
             - message: rollout needs a channel; create a ConfigChannel, and name it
                 in source.channel
               rule: '!has(self.rollout) || has(self.source.channel)'

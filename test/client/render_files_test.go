@@ -12,7 +12,7 @@ func TestRenderOfFileAndTree(t *testing.T) {
 	store := newClient(t, client.Options{Endpoints: []string{realURL(t)}})
 	long := strings.Repeat("é", 100) + "/b"
 	for key, value := range map[string]string{
-		"a/x,y.env": "A=1\nB=1\n", "b/x,y.env": "B=2\n", "a/" + long: "1", "b/" + long: "\xff",
+		"a/x,y.env": "A=1\nB=1\n", "b/x,y.env": "B=2\n", "a/" + long: "1\n2", "b/" + long: "\xff",
 	} {
 		if _, err := store.Put(t.Context(), "pay", key, []byte(value), client.PutOptions{}); err != nil {
 			t.Fatal(err)

@@ -65,7 +65,11 @@ func (f *HarmFinder) checkSplits(stack Stack, merges []Merge) {
 	}
 	for _, m := range merges {
 		keepsOverlay := len(m.Before) > 1 && len(m.After) > 1
-		if keepsOverlay && hasBase(m.Before) && hasBase(m.After) && !hasSameFields(m.Before[0], m.After[0]) {
+		if !keepsOverlay || !hasBase(m.Before) || !hasBase(m.After) {
+			continue
+		}
+		// An old file with only a comment is how a person confirms a rename in one layer; see checkRename.
+		if document.HasFields(m.After[0]) && !hasSameFields(m.Before[0], m.After[0]) {
 			f.checkSplit(m, created)
 		}
 	}

@@ -257,19 +257,6 @@ func TestWritePassesWithoutNewHarm(t *testing.T) {
 			change: changeOf("base/app.yaml", "base/app.yml "+baseFile)},
 		{name: "a rename in all layers", change: changeOf("base/app.yaml", "prod/app.yaml",
 			"base/b.yaml "+baseFile, "prod/b.yaml db: {host: db.prod}")},
-		{name: "a split in all layers", change: changeOf("base/app.yaml mode: a", "base/db.yaml "+baseFile,
-			"prod/app.yaml mode: b", "prod/db.yaml db: {host: db.prod}")},
-		{name: "a split after a copy of the override", setup: setup(changeOf("prod/db.yaml db: {host: db.prod}")),
-			change: splitBase},
-		{name: "a split of fields without an override",
-			change: changeOf("base/app.yaml db: {host: localhost}", "base/db.yaml db: {pool: 8}")},
-		{name: "a split beside a needless override", setup: setup(changeOf("prod/app.yaml db: {pool: 8}")),
-			change: splitBase},
-		{name: "a split beside a pair", setup: setup(changeOf("prod/app.yaml"),
-			changeOf("prod/app-prod.yaml db: {host: a}")), change: splitBase},
-		{name: "a copy of a section", change: changeOf("base/app.yaml db: {host: localhost}", "base/db.yaml "+baseFile)},
-		{name: "a new file with a field of the same name",
-			change: changeOf("base/app.yaml mode: a", "base/reports.yaml db: {host: reports}")},
 		{name: "a renamed pair", setup: setup(changeOf("prod/app-prod.yaml a: 1")),
 			change: changeOf("prod/app-prod.yaml", "prod/app-prod.yml a: 1")},
 		{name: "a paired overlay in another format", setup: setup(changeOf("prod/app-prod.yaml a: 1")),
@@ -308,6 +295,24 @@ func TestWritePassesWithoutNewHarm(t *testing.T) {
 		{name: "an annotation", change: baseSchema(`{"note":"a","titel":"b","type":"object","types":1,"min":1}`)},
 		{name: "an old misspelling", setup: setup(forced(baseSchema(`{"requierd":["db"]}`))),
 			change: baseSchema(`{"requierd":["db"],"type":"object"}`)},
+	})
+}
+
+func TestWritePassesASplitThatKeepsTheOverrides(t *testing.T) {
+	checkHarmCases(t, setup(twoLayers), []harmCase{
+		{name: "a split in all layers", change: changeOf("base/app.yaml mode: a", "base/db.yaml "+baseFile,
+			"prod/app.yaml mode: b", "prod/db.yaml db: {host: db.prod}")},
+		{name: "a split after a copy of the override", setup: setup(changeOf("prod/db.yaml db: {host: db.prod}")),
+			change: splitBase},
+		{name: "a split of fields without an override",
+			change: changeOf("base/app.yaml db: {host: localhost}", "base/db.yaml db: {pool: 8}")},
+		{name: "a split beside a needless override", setup: setup(changeOf("prod/app.yaml db: {pool: 8}")),
+			change: splitBase},
+		{name: "a split beside a pair", setup: setup(changeOf("prod/app.yaml"),
+			changeOf("prod/app-prod.yaml db: {host: a}")), change: splitBase},
+		{name: "a copy of a section", change: changeOf("base/app.yaml db: {host: localhost}", "base/db.yaml "+baseFile)},
+		{name: "a new file with a field of the same name",
+			change: changeOf("base/app.yaml mode: a", "base/reports.yaml db: {host: reports}")},
 	})
 }
 

@@ -150,6 +150,21 @@ func takeoverAdvice(set, owner *v1.ConfigSet) string {
 		return "Delete one of the two."
 	case owner.Spec.ReconcilePolicy == v1.ReconcilePaused:
 		return "It is paused. Delete one of the two, or resume it and name it in spec.replaces."
+	case renamesChildren(set, owner):
+		return "Delete one of the two, or name it in spec.replaces. " +
+			"To keep its channels and ConfigMaps, first give each entry of spec.environments the old names in channel.name and export.name."
 	}
 	return "Delete one of the two, or name it in spec.replaces."
+}
+
+// renamesChildren reports whether both ConfigSets have an environment, but name its channel or its export differently.
+func renamesChildren(set, owner *v1.ConfigSet) bool {
+	for _, old := range configsync.Environments(owner) {
+		for _, e := range configsync.Environments(set) {
+			if e.Name == old.Name && (e.Channel != old.Channel || e.Export != old.Export) {
+				return true
+			}
+		}
+	}
+	return false
 }

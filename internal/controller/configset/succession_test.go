@@ -153,3 +153,15 @@ func TestSuccession(t *testing.T) {
 		}
 	}
 }
+
+func TestTakeoverAdviceOnEnvironments(t *testing.T) {
+	owner := &v1.ConfigSet{ObjectMeta: metav1.ObjectMeta{Name: "old"}}
+	owner.Spec.Environments = []v1.Environment{{Name: "prod"}}
+	for channel, want := range map[string]bool{"": true, "old-prod": false} {
+		set := &v1.ConfigSet{ObjectMeta: metav1.ObjectMeta{Name: "new"}}
+		set.Spec.Environments = []v1.Environment{{Name: "prod", Channel: v1.EnvironmentChannel{Name: channel}}}
+		if got := takeoverAdvice(set, owner); strings.Contains(got, "channel.name") != want {
+			t.Errorf("takeoverAdvice with channel.name %q = %q; want advice on the names: %v", channel, got, want)
+		}
+	}
+}

@@ -76,7 +76,7 @@ func (d *decider) warnOfNoReadyPod() {
 			continue
 		}
 		if blocker := w.blocker(d.now); blocker.exists() {
-			d.setReady(v1.ReasonProgressing, "%s has no ready pod: %s. Remove that cause.", w, blocker.Text)
+			d.setReady(v1.ReasonProgressing, "%s has no ready pod: %s. If that lasts, remove the cause.", w, blocker.Text)
 			return
 		}
 		for _, p := range d.stablePods(w) {

@@ -356,3 +356,30 @@ func TestWithdrawalMessageAdvisesRollback(t *testing.T) {
 		}
 	}
 }
+
+// In each case, another export is in use.
+func TestVerdictOnMiswiredEnvironment(t *testing.T) {
+	for _, c := range []struct {
+		isEnvironment, isUnused bool
+		ready                   string
+		want                    bool
+	}{
+		{true, true, v1.ReasonSynced, true},
+		{true, false, v1.ReasonSynced, false},
+		{true, true, v1.ReasonWorkloadMissing, false},
+		{false, true, v1.ReasonSynced, false},
+	} {
+		export := deliveredExport()
+		export.Status.Unused, export.Status.Conditions[0].Reason = c.isUnused, c.ready
+		if c.isEnvironment {
+			set := &v1.ConfigSet{ObjectMeta: metav1.ObjectMeta{Name: "app"}}
+			export.OwnerReferences = newObserved(set).childMetadata("web").OwnerReferences
+		}
+		d := stableDelivery(export)
+		d.exports = append(d.exports, *deliveredExport())
+		unused, message := d.unusedCopies(), d.combineExports().Message
+		if (len(unused) == 1) != c.want || strings.Contains(message, "don't refer to") != c.want {
+			t.Errorf("%+v: got the unused copies %q and %q, want the export in both: %v", c, unused, message, c.want)
+		}
+	}
+}

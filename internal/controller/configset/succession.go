@@ -64,7 +64,7 @@ func (o *observed) successorsOf(old *v1.ConfigSet) (successors []*v1.ConfigSet) 
 func yieldToSuccessors(set *v1.ConfigSet, successors []*v1.ConfigSet) decision {
 	first := slices.MinFunc(successors, func(a, b *v1.ConfigSet) int { return cmp.Compare(a.Name, b.Name) })
 	d := decision{
-		ready: configsync.Reasonf(v1.ReasonReplaced, "ConfigSet %s replaces this one, which writes and deletes nothing. Delete this one.",
+		ready: configsync.Reasonf(v1.ReasonReplaced, "ConfigSet %s replaces this one, which writes and deletes nothing. Delete this one, or delete %[1]s if you have reverted the rename.",
 			first.Name),
 	}
 	if slices.ContainsFunc(successors, func(next *v1.ConfigSet) bool { return next.Status.ClusterID == "" }) {

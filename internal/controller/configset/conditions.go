@@ -129,7 +129,7 @@ func deliveryVerdict(set *v1.ConfigSet, ready configsync.ConditionReason, d deli
 		return mistake
 	}
 	// The rollout is still to come or is running. Name the workload that may hold it up, such as a paused one.
-	cause := cmp.Or(d.missingCopyMessage(), d.manualUpdateMessage())
+	cause := cmp.Or(d.missingCopyMessage(), d.manualUpdateMessage(), d.missingWorkloadMessage())
 	if cause != "" {
 		return configsync.Reasonf(v1.ReasonDelivering, "%s ConfigChannel %s: %s", cause, name, readyMessage(d.channel))
 	}

@@ -383,3 +383,16 @@ func TestVerdictOnMiswiredEnvironment(t *testing.T) {
 		}
 	}
 }
+
+func TestDeliveringNamesMissingWorkload(t *testing.T) {
+	for reason, want := range map[string]bool{v1.ReasonWorkloadMissing: true, v1.ReasonProgressing: false} {
+		export := deliveredExport()
+		export.Status.Conditions[0].Reason = reason
+		d := channelIn("live", "running")
+		d.exports = []v1.ConfigExport{*export}
+		got := deliveryCondition(new(v1.ConfigSet), configsync.ConditionReason{Reason: v1.ReasonSynced}, d)
+		if got.Reason != v1.ReasonDelivering || strings.HasPrefix(got.Message, "ConfigExport web: the cause") != want {
+			t.Errorf("with an export that says %s: got %+v, want Delivering, and its cause first: %v", reason, got, want)
+		}
+	}
+}

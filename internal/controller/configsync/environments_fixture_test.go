@@ -102,8 +102,11 @@ func (s *fixture) deliver(name, spec string) *unstructured.Unstructured {
 	object := s.set(s.pay, name, spec)
 	api, err := client.NewWithWatch(s.env.Config, client.Options{Mapper: s.api.RESTMapper()})
 	must(s.t, err)
-	// Without a resource version, the watch begins with the current state.
-	only := &metav1.ListOptions{FieldSelector: "metadata.name=" + name, TimeoutSeconds: new(int64(300))}
+	// With version 0, the watch begins with the API server's cached state. Asking for the current state instead fails
+	// whenever a busy server's cache needs over 3 s to catch up.
+	only := &metav1.ListOptions{
+		FieldSelector: "metadata.name=" + name, ResourceVersion: "0", TimeoutSeconds: new(int64(300)),
+	}
 	changes, err := api.Watch(s.t.Context(), new(v1.ConfigSetList), &client.ListOptions{Namespace: s.pay, Raw: only})
 	must(s.t, err)
 	defer changes.Stop()
@@ -114,7 +117,7 @@ func (s *fixture) deliver(name, spec string) *unstructured.Unstructured {
 			s.t.Fatalf("the watch of ConfigSet %s failed: %v", name, change.Object)
 		}
 		verdict := cmp.Or(meta.FindStatusCondition(set.Status.Conditions, v1.ConditionStalled), new(metav1.Condition))
-		if verdict.ObservedGeneration != object.GetGeneration() {
+		if set.UID != object.GetUID() || verdict.ObservedGeneration != object.GetGeneration() {
 			continue
 		}
 		if verdict.Reason == v1.ReasonDelivered {

@@ -10,7 +10,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// A commit may fill an empty file, or repair one that doesn't parse. Its revert must pass, although it looks like a
+// A commit may fill an empty file, or repair a file that doesn't parse. Its revert must pass, although it looks like a
 // slip. So import overrides the rules syntax and emptied for a revert, as the operator does for a ConfigSet.
 
 // Revert is a change that may take a write back.
@@ -18,15 +18,16 @@ type Revert struct {
 	Namespace string
 	// LastWrite is the revision of the newest stored value that Files replace.
 	LastWrite uint64
-	// Files are the new values, and Deleted the pruned keys.
-	Files   []document.Part
+	// Files are the new values.
+	Files []document.Part
+	// Deleted are the pruned keys.
 	Deleted []string
 	// KeptRevisions has the revisions of the source's keys that stay as they are.
 	KeptRevisions []uint64
 }
 
-// IsExact reports whether the change leaves its keys as they were just before LastWrite. It returns false if history
-// can't tell.
+// IsExact reports whether the change leaves its keys as they were just before LastWrite. It returns false if the
+// earlier values can't be read.
 func (r Revert) IsExact(ctx context.Context, env *command.Env, c *client.Client) bool {
 	if r.LastWrite < 2 { // Revision 0 would select the current values.
 		return false
@@ -52,19 +53,19 @@ func (r Revert) IsExact(ctx context.Context, env *command.Env, c *client.Client)
 	return err == nil && isExact
 }
 
-// excuseRevert turns the errors among the findings of checkFiles into advice, if the input is a revert.
-func (p *prediction) excuseRevert(ctx context.Context, findings []Finding) {
-	var excused []*Finding
+// downgradeIfRevert turns the errors among the findings of checkFiles into advice, if the input is a revert.
+func (p *prediction) downgradeIfRevert(ctx context.Context, findings []Finding) {
+	var downgraded []*Finding
 	for i, finding := range findings {
 		// A file that doesn't parse fails its schema, and nothing overrides that.
 		if finding.Severity == Error && (!p.broken[finding.Key] || !p.HasSchema(finding.Key)) {
-			excused = append(excused, &findings[i])
+			downgraded = append(downgraded, &findings[i])
 		}
 	}
-	if len(excused) == 0 || !p.asRevert().IsExact(ctx, p.env, p.store.client) {
+	if len(downgraded) == 0 || !p.asRevert().IsExact(ctx, p.env, p.store.client) {
 		return
 	}
-	for _, finding := range excused {
+	for _, finding := range downgraded {
 		finding.Severity = Advice
 		finding.Message = "passes as a revert: " + finding.Message
 	}

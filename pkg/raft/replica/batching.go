@@ -7,8 +7,8 @@ import "github.com/conclave-dev/conclave/pkg/raft"
 // leader does that with its own and the forwarded proposals, so that one round carries the writes of all members. A
 // limit on the appends in flight wouldn't do that: the leader would still sync, and reply, for each arrival.
 //
-// Between distant members, many proposals are in flight although nobody is busy, and collecting would only add to each
-// hop. So a member collects only while it sees rounds that are shorter than the longest wait.
+// Between distant members, many proposals are in flight although no member is busy, and collecting would only add to
+// each hop. So a member collects only while it sees rounds that are shorter than the longest wait.
 
 const (
 	// defaultBusyProposals is the default of LoopOptions.BusyProposals. With it, a few writers never wait.
@@ -22,7 +22,7 @@ const (
 	quickRoundTicks = 200
 )
 
-// batch holds what has arrived for the next round. This member's own proposals wait in proposals.queued.
+// batch holds the forwarded proposals of the next round. This member's own proposals wait in proposals.queued.
 type batch struct {
 	// forwarded holds the other members' KindPropose messages, in order of arrival.
 	forwarded []raft.Message

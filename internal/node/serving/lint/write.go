@@ -157,7 +157,7 @@ func (w *write) checkMerges(ctx context.Context, h *harmSearch, isForced bool) {
 		return
 	}
 	if !w.Linter.Merges.IsIdle() {
-		h.DropBase() // Only the slots limit the memory of parsed files, so a waiting write must hold none.
+		h.DropBase() // Only the slots limit memory, so a waiting write must hold no parsed file.
 	}
 	if w.Linter.Merges.Enter(waitCtx, w.Namespace) != nil {
 		h.isIncomplete = true

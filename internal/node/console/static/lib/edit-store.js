@@ -19,7 +19,7 @@ import { contentsOf, isText, sameValue } from './value.js';
  * - `over` is the ID of the item that the change was built on. A new key under another name is renamed.
  * - The `kind` 'promotion' is a copy from another environment, such as from staging/ to prod/.
  * - `source` is the stored version that the value was copied from. It has no revision if only a field was copied.
- * - `copiedFrom` lists further keys whose stored values the value has. The store adds those of the item `over`.
+ * - `copiedFrom` lists the other keys that the value was copied from. The store adds the sources of the item `over`.
  * - `overwrites` marks a revert that would also undo a later change. `refusal` says why the node couldn't keep it.
  * - `reverts` lists the reverted revisions, and `messages` what they suggest for the history.
  * - `origin` is the channel from whose page a release is restored.
